@@ -18,7 +18,7 @@ from foundation_lab import (
     reporting,
 )
 from foundation_lab.errors import ModelDefect, SimulationFailed, UnknownName
-from foundation_lab.reporting import charts, summarise
+from foundation_lab.reporting import charts
 from foundation_lab.reporting.findings.evidence import Evidence
 from foundation_lab.reporting.findings.opening import answer
 from foundation_lab.testing import assert_event, refute_event
@@ -43,7 +43,7 @@ def forgetful(db, _):
 def test_the_answer_names_a_forgotten_yield_from(order):
     with pytest.warns(ModelDefect) if order is forgetful else nullcontext():
         run = lab.run(shop(order), until=5)
-    found = answer(Evidence(run), summarise(run))
+    found = answer(Evidence(run))
     assert ("'yield from'" in found.sentence) == (order is forgetful)
 
 

@@ -48,8 +48,8 @@ from foundation_lab.analytics.analyses.correlations import compared_series
 from foundation_lab.analytics.calls.recordings import as_recording
 from foundation_lab.reporting import views
 from foundation_lab.reporting.recording_charts.waterfall import waterfall
-from foundation_lab.reporting.report import render
 from foundation_lab.telemetry import events
+from tests.reporting.pages import render
 
 NUMBER = pl.int_range(pl.len())
 

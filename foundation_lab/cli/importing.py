@@ -169,24 +169,25 @@ def import_files(
 def report_and_answer(recording: Recording, path: Path) -> None:
     """Write the report of imported telemetry, and print its answer; a change with its clues."""
     from foundation_lab.investigation.request_totals import totals_of
-    from foundation_lab.reporting import summarise, write_report
+    from foundation_lab.prose import sentence
     from foundation_lab.reporting.findings.evidence import Evidence
     from foundation_lab.reporting.findings.opening import answer
-    from foundation_lab.reporting.findings.wording import as_sentence
+    from foundation_lab.reporting.report import report_on_run
 
-    evidence, summary = Evidence(recording), summarise(recording)
+    evidence = Evidence(recording)
     try:
-        say(f"report   {write_report(recording, path, summary=summary, evidence=evidence)}")
+        say(f"report   {report_on_run(evidence, path)}")
     except FileExistsError as error:
         say(f"note: No report was written: {error}")
-    totals = totals_of(recording)
-    if evidence.found.start is not None:
-        for line in str(evidence.found).splitlines():
-            say(line)
-        if totals is not None:
-            say(as_sentence(totals.text))
+    found, totals = evidence.search.found, totals_of(recording)
+    lines = []
+    if found.start is not None:
+        lines = [*str(found).splitlines(), sentence(totals.text if totals else "")]
     elif len(evidence.requests) or totals is not None:
-        say(answer(evidence, summary).sentence)
+        card = answer(evidence).card
+        lines = [card.headline, *card.findings]
+    for line in filter(None, lines):
+        say(line)
 
 
 def read_files(

@@ -42,14 +42,13 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Mapping, Sequence
 
     from foundation_lab.cli.output_files import Saved
-    from foundation_lab.documents.card import Card
+    from foundation_lab.documents.blocks import Block
     from foundation_lab.errors import SimulationFailed
     from foundation_lab.experiments.models.function import FunctionSource
     from foundation_lab.experiments.models.source import Runnable
     from foundation_lab.output.reservation import Output
     from foundation_lab.recording.recording import Recording
     from foundation_lab.recording.schema import Facts
-    from foundation_lab.reporting import Summary
     from foundation_lab.reporting.findings.evidence import Evidence
     from foundation_lab.scenario.model import Scenario
     from foundation_lab.units.model_time import TimeUnit
@@ -400,25 +399,21 @@ def _conclude(
     """Write the report of a saved recording, print its summary, and end the command."""
     from foundation_lab.analytics.objectives.verdicts import objectives
     from foundation_lab.output.progress import Progress
-    from foundation_lab.reporting import summarise
     from foundation_lab.reporting.findings.evidence import Evidence
-    from foundation_lab.reporting.findings.opening import answer, answer_below_verdicts
 
-    as_json, quiet = saving.as_json, saving.quiet
-    if quiet and not as_json:  # otherwise the summary has them
+    evidence, page = Evidence(recording), None
+    if saving.quiet and not saving.as_json:  # otherwise the summary has them
         _warn_of_lost_waits(recording.facts)
-    if quiet and not (saving.has_report or as_json):
-        verdicts = objectives(recording)
-    else:
-        summary, evidence, page = summarise(recording), Evidence(recording), None
-        verdicts = summary.objectives
-        # Both may repeat a model, which may print. A bar that is never drawn hides all others.
-        with redirect_stdout(sys.stderr), Progress("", "") if quiet else nullcontext():
-            if saving.has_report:
-                saved, page = _write_report(evidence, summary, saved)
-            card = (answer if as_json else answer_below_verdicts)(evidence, summary).card
-        _print_summary(card, evidence, summary, saved.path, page, as_json=as_json, quiet=quiet)
-    met = all(verdict.met for verdict in verdicts)
+    # Measuring faults repeats a model, which may print. A bar that is never drawn hides all others.
+    with redirect_stdout(sys.stderr), Progress("", "") if saving.quiet else nullcontext():
+        if saving.has_report:
+            saved, page = _write_report(evidence, saved)
+        blocks = _summary(evidence) if saving.as_json or not saving.quiet else []
+    if saving.as_json:
+        _print_json(recording, blocks, saved.path, page)
+    elif not saving.quiet:
+        _print_summary(recording, blocks, saved.path, page)
+    met = all(verdict.met for verdict in objectives(recording))
     _end(failure, recording.facts.status, "the recording contains", saved, met=met)
 
 
@@ -441,16 +436,15 @@ def _progress(
         yield progress
 
 
-def _write_report(evidence: Evidence, summary: Summary, saved: Saved) -> tuple[Saved, Path | None]:
+def _write_report(evidence: Evidence, saved: Saved) -> tuple[Saved, Path | None]:
     """Write the report into the folder of a saved recording; return its path."""
     from foundation_lab.output.ownership import REPORT_NAME
-    from foundation_lab.reporting import write_report
+    from foundation_lab.reporting.report import report_on_run
 
     if saved.path is None:
         return saved, None
     try:
-        page = saved.path / REPORT_NAME
-        return saved, write_report(evidence.recording, page, summary=summary, evidence=evidence)
+        return saved, report_on_run(evidence, saved.path / REPORT_NAME)
     except OSError as error:
         return saved._replace(disk_error=saved.disk_error or str(error)), None
 
@@ -570,31 +564,39 @@ def _function_run_name(source: FunctionSource) -> str:
     return f"{source.call.identifier}-{source.effective_seed}-{digest.hexdigest()[:8]}"
 
 
-def _print_summary(
-    card: Card,
-    evidence: Evidence,
-    summary: Summary,
-    folder: Path | None,
-    page: Path | None,
-    *,
-    as_json: bool,
-    quiet: bool,
+def _summary(evidence: Evidence) -> list[Block]:
+    from foundation_lab.reporting.run_report.request import Medium, Request
+    from foundation_lab.reporting.run_report.sections import blocks_of
+
+    return blocks_of(Request(evidence, Medium.TERMINAL))
+
+
+def _print_json(
+    recording: Recording, blocks: Sequence[Block], folder: Path | None, page: Path | None
 ) -> None:
     import msgspec
 
-    if as_json:
-        whole = {**msgspec.to_builtins(summary), "answer": card.text()}
-        print_json({**whole, "recording": _text(folder), "report": _text(page)})
-    elif not quiet:
-        from foundation_lab.cli.printing.terminal import render
+    from foundation_lab.documents import text
+    from foundation_lab.reporting import summarise
 
-        if summary.run.is_simpy_model:  # apart from the output of the script
-            show("")
-        print_table(render(card, evidence.recording, summary, evidence.faults))
-        if folder is not None:
-            show(f"recording  {folder}")
-        if page is not None:
-            show(f"report     {page}")
+    verdicts = [block for block in blocks if getattr(block, "tone", None)]
+    whole = {**msgspec.to_builtins(summarise(recording)), "answer": text.render(verdicts)}
+    print_json({**whole, "recording": _text(folder), "report": _text(page)})
+
+
+def _print_summary(
+    recording: Recording, blocks: Sequence[Block], folder: Path | None, page: Path | None
+) -> None:
+    from foundation_lab.cli.printing.terminal import render
+    from foundation_lab.telemetry.events.simpy import is_simpy_model
+
+    if is_simpy_model(recording.counts):  # apart from the output of the script
+        show("")
+    print_table(render(recording, blocks))
+    if folder is not None:
+        show(f"recording  {folder}")
+    if page is not None:
+        show(f"report     {page}")
 
 
 def _text(path: Path | None) -> str | None:

@@ -1,4 +1,4 @@
-"""The key findings for a recording that has metrics but no requests.
+"""Describes a recording that has metrics but no requests.
 
 The meaning of a metric is unknown, so these sentences only describe it and never report a problem.
 They omit labels, which a page may have to redact.
@@ -16,12 +16,14 @@ from foundation_lab.analytics.analyses.trends.templates import Shape
 from foundation_lab.analytics.named_series.table import series_of
 from foundation_lab.analytics.outcomes import is_large_change
 from foundation_lab.recording.schema import SAMPLE
-from foundation_lab.reporting.findings.wording import LISTED
 from foundation_lab.units.formatting import nice_width, number_text
 from foundation_lab.units.values import PER_SECOND
 
 if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
+
+_MOST_LISTED: Final = 3
+"""The metrics that are described. The others are only counted."""
 
 _MOST_WINDOWS: Final = 500
 """A chart of a report shows no more values of a metric."""
@@ -53,9 +55,9 @@ def course_of_metrics(recording: Recording) -> str:
     largest = [row for row in changed if of_metrics[row["measure"]] is row]
     clauses = [
         _course(recording, values.filter(series=row["series"]), row["low"], row["high"])
-        for row in largest[:LISTED]
+        for row in largest[:_MOST_LISTED]
     ]
-    if others := len(largest[LISTED:]):
+    if others := len(largest[_MOST_LISTED:]):
         clauses.append(f"the level doubles or halves in {others:,} more")
     return "; ".join(clauses)
 

@@ -18,7 +18,7 @@ FOLDED: Final = '<details class="appendix">'
 """The start of a part that is folded on the screen, and open on paper."""
 
 _OF_PAGES: Final = frozenset({".html", ".htm", ""})
-_OF_MARKDOWN: Final = frozenset({".md", ".markdown"})
+OF_MARKDOWN: Final = frozenset({".md", ".markdown"})
 _PACKAGE: Final = str(Path(__file__).parents[1])
 
 
@@ -76,12 +76,12 @@ def _content(
     ending = output.path.suffix.lower()
     if ending == ".xlsx" and workbook is not None:
         return workbook(), None
-    if ending in _OF_MARKDOWN and markdown is not None:
+    if ending in OF_MARKDOWN and markdown is not None:
         return with_checksum(_encoded(f"{markdown().rstrip()}\n\n")), None
     writers = {".html": page, ".pdf": page, ".xlsx": workbook, ".md": markdown}
     *endings, last = (name for name, writer in writers.items() if writer is not None)
     remedy = f"Use a file name that ends in {', '.join(endings)} or {last}."
-    if ending in {".xlsx", *_OF_MARKDOWN}:
+    if ending in {".xlsx", *OF_MARKDOWN}:
         problem = f"Cannot write {output.path}, because this page is not available as {ending}."
         raise UnsupportedFormat(f"{problem} {remedy}")
     text = page()

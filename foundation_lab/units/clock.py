@@ -15,6 +15,7 @@ from __future__ import annotations
 
 import math
 import re
+from collections.abc import Collection
 from contextlib import suppress
 from dataclasses import dataclass
 from datetime import UTC, date, datetime, time, timedelta, timezone, tzinfo
@@ -90,6 +91,13 @@ class Clock:
             self.instant(max(self.length - 1e-6, seconds + half)).date() == self.start.date()
         )
         return text.partition(" ")[2] if is_one_day and not date else text
+
+    def when(self, times: Collection[float]) -> str:
+        """Return the span of some times, as "from 20 s to 30 s" or "at 20 s"."""
+        first, last = min(times), max(times)
+        if self.text(first) == self.text(last):
+            return f"at {self.text(first)}"
+        return f"from {self.period(first, last)}"
 
     def period(self, start: float, end: float, *, date: bool = False) -> str:
         """Return a period for readers: ``12:05:00 to 12:07:00 UTC``."""

@@ -8,9 +8,8 @@ from foundation_lab.cli import app
 from foundation_lab.cli.printing import terminal
 from foundation_lab.documents.card import Card
 from foundation_lab.reporting import summarise
-from foundation_lab.reporting.report import render
 from foundation_lab.telemetry import events as e
-from tests.reporting.pages import Page
+from tests.reporting.pages import Page, render
 from tests.reporting.worlds import play
 
 

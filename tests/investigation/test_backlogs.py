@@ -8,8 +8,7 @@ import pytest
 
 from foundation_lab import analytics, formats, lab
 from foundation_lab.reporting import summarise
-from foundation_lab.reporting.report import render
-from tests.reporting.pages import read_table
+from tests.reporting.pages import read_table, render
 
 SERVER, CLIENT, PRODUCER, CONSUMER = 2, 3, 4, 5
 END = 120

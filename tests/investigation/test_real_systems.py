@@ -10,7 +10,7 @@ import pytest
 
 from foundation_lab import formats
 from foundation_lab.lab import investigate
-from foundation_lab.reporting import charts, summarise
+from foundation_lab.reporting import charts
 from foundation_lab.reporting.findings.evidence import Evidence
 from foundation_lab.reporting.findings.opening import answer
 
@@ -63,7 +63,7 @@ class System:
 
 
 def sentence(recording):
-    return answer(Evidence(recording), summarise(recording)).sentence
+    return answer(Evidence(recording)).card.headline
 
 
 @pytest.mark.parametrize("slow", ["postgresql", "shop"])

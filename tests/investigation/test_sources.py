@@ -196,19 +196,19 @@ def test_errors_of_a_caller_count_half_and_equal_clues_are_not_conclusive():
 def test_report_and_chart_show_the_clues(tmp_path):
     path = metrics(tmp_path, "cpu_percent", {"cart": (450, 98)})
     recording = formats.read(log(tmp_path, failing), path)
-    evidence, summary = Evidence(recording), summarise(recording)
-    assert answer(evidence, summary).sentence.endswith(
-        "changed; the evidence points mostly to cart."
-    )
-    said = dict(reasons(evidence, summary))
+    evidence, _summary = Evidence(recording), summarise(recording)
+    assert answer(evidence).card.headline.endswith("changed; the evidence points mostly to cart.")
+    said = dict(reasons(evidence))
     assert said["Evidence"].startswith("cpu_percent of cart was 98")
     assert said["Clues"].startswith("new error in cart")
     bars = {
         each.name: max(each.lengths.tolist(), key=lambda x: x > 0)
-        for each in investigation(evidence.found).marks
+        for each in investigation(evidence.search.found).marks
     }
-    assert bars == dict(evidence.found.clues["source", "strength"].rows())
-    assert investigation(evidence.found).bars == "overlay"  # so that labels stay beside the bars
+    assert bars == dict(evidence.search.found.clues["source", "strength"].rows())
+    assert (
+        investigation(evidence.search.found).bars == "overlay"
+    )  # so that labels stay beside the bars
 
 
 @pytest.mark.parametrize(

@@ -12,6 +12,7 @@ import msgspec
 import numpy as np
 import polars as pl
 import pytest
+from foundation_lab.reporting.template_cache import template_cache
 
 from foundation_lab import (
     Backend,
@@ -30,8 +31,7 @@ from foundation_lab.analytics.analyses.trends import analysis as trends
 from foundation_lab.analytics.fault_effects.comparison import WHOLE_RUN, compare
 from foundation_lab.analytics.streams.ledger import ledger_of
 from foundation_lab.recording.remembered import MOST_VALUES, remembered
-from foundation_lab.reporting.report import render
-from foundation_lab.reporting.template_cache import template_cache
+from tests.reporting.pages import render
 
 ANALYSES = [lab.trends, lab.anomalies, lab.correlations]
 

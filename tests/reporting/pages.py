@@ -2,10 +2,14 @@
 
 import html.parser
 import json
+from pathlib import Path
+from tempfile import TemporaryDirectory
 
 from bs4 import BeautifulSoup, SoupStrainer
 from markdown_it import MarkdownIt
 from python_calamine import CalamineWorkbook
+
+from foundation_lab import lab
 
 ATTACK = "<script>alert(1)</script></script>\"'<!--&<img src=x onerror=alert(2)>"
 
@@ -35,6 +39,12 @@ class Page(html.parser.HTMLParser):
     def data(self, identity: str) -> object:
         places = [a.get("id") for tag, a in self.elements if tag == "script"]
         return json.loads(self.scripts[places.index(identity)])
+
+
+def render(run, ending="html", **options):
+    """Return the text of a report."""
+    with TemporaryDirectory() as folder:
+        return lab.report(run, Path(folder, f"report.{ending}"), **options).read_text("utf-8")
 
 
 def rendered(markdown):

@@ -6,12 +6,12 @@ import re
 import zipfile
 
 import pytest
+from foundation_lab.reporting.documents.run_parts import unquoted
 
 from foundation_lab import formats, lab
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.texts.redaction import is_label, shown_error, shown_operation
 from foundation_lab.reporting import charts, export, views, write_report
-from foundation_lab.reporting.documents.run_parts import unquoted
 
 START = 1_767_225_600
 MARK = "qqz"

@@ -13,12 +13,12 @@ import numpy as np
 import polars as pl
 import pytest
 from bs4 import BeautifulSoup
+from foundation_lab.reporting.documents.run_page import MAX_EMBEDDED, MAX_ROWS, render
 
 from foundation_lab import formats, lab
 from foundation_lab.charts.page.graphic import in_script
 from foundation_lab.recording.recording import Recording
 from foundation_lab.reporting import summarise, write_report
-from foundation_lab.reporting.documents.run_page import MAX_EMBEDDED, MAX_ROWS, render
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.telemetry import events as e
 from foundation_lab.units.formatting import duration_text

@@ -8,9 +8,9 @@ import pytest
 from foundation_lab import Simulation, formats
 from foundation_lab.reporting import summarise
 from foundation_lab.reporting.recording_charts import levels
-from foundation_lab.reporting.report import render
 from foundation_lab.telemetry import events
 from tests.reporting.drawn import Picture
+from tests.reporting.pages import render
 
 
 def log(tmp_path, requests):

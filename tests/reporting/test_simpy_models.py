@@ -10,8 +10,8 @@ from foundation_lab.analytics.run_tables.bottleneck import finding
 from foundation_lab.reporting import charts, summarise, tables
 from foundation_lab.reporting.findings.evidence import Evidence
 from foundation_lab.reporting.findings.opening import answer, reasons
-from foundation_lab.reporting.report import render
 from foundation_lab.reporting.views.resources import resources_of
+from tests.reporting.pages import render
 from tests.simulation.simpy_models import stores
 
 
@@ -41,7 +41,7 @@ def recorded(visits, until=120, gets=0, **options):
 
 
 def answer_of(recording):
-    return answer(Evidence(recording), summarise(recording))
+    return answer(Evidence(recording))
 
 
 CLINIC = {"porter": [(0, 500)], "nurse": [(0, 30), (0, 30)]}
@@ -58,7 +58,7 @@ def test_bottleneck_is_the_longest_queue_and_not_the_busiest_resource():
         ),
         False,
     )
-    lines = dict(reasons(Evidence(recording), summarise(recording)))
+    lines = dict(reasons(Evidence(recording)))
     assert lines["Busiest"] == "porter (capacity 1, 100 % busy)."
 
 

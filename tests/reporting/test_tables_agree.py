@@ -13,11 +13,10 @@ from foundation_lab.analytics.run_tables.streams import streams_table
 from foundation_lab.reporting import summarise
 from foundation_lab.reporting.findings.evidence import Evidence
 from foundation_lab.reporting.findings.opening import reasons
-from foundation_lab.reporting.report import render
 from foundation_lab.reporting.tables import chosen_tables
 from foundation_lab.telemetry import emit
 from tests.analytics import kinds
-from tests.reporting.pages import read_table
+from tests.reporting.pages import read_table, render
 
 
 def model(other_clients, seed=1):
@@ -100,7 +99,7 @@ def test_page_includes_drained_work_everywhere():
     page = render(exports())
     in_tables = [read_table(page, anchor)[0]["p99"] for anchor in ("overview", "clients")]
     assert in_tables == ["30 s"] * 2
-    assert " 10 " in dict(reasons(Evidence(exports()), summarise(exports())))["Slowest request"]
+    assert " 10 " in dict(reasons(Evidence(exports())))["Slowest request"]
 
 
 def test_overview_includes_the_drained_work_of_each_client():

@@ -13,10 +13,9 @@ from foundation_lab.analytics.objectives.verdicts import Verdict
 from foundation_lab.errors import InvalidFile, InvalidRecording
 from foundation_lab.recording.aggregates.aggregates import Aggregates
 from foundation_lab.reporting import Summary, summarise, summarise_aggregates
-from foundation_lab.reporting.report import render
 from foundation_lab.scenario.load import load_scenario
 from tests.cli.running import command_line, refused
-from tests.reporting.pages import read_table
+from tests.reporting.pages import read_table, render
 
 STEADY = """
 name: steady

@@ -8,27 +8,28 @@ from __future__ import annotations
 
 from functools import cache
 from typing import TYPE_CHECKING, Final, NamedTuple
-from weakref import WeakKeyDictionary
 
 import polars as pl
 
-from foundation_lab.analytics.analyses import api
 from foundation_lab.analytics.analyses.breakdown.wording import on_largest_spans
 from foundation_lab.analytics.analyses.correlations.inner_spans import self_times, span_names
 from foundation_lab.analytics.usage.blocking import NEGLIGIBLE
-from foundation_lab.experiments.anomalies import anomalies as find_anomalies
 from foundation_lab.prose import code
 from foundation_lab.recording.work.custom_events import own_work_of
 from foundation_lab.recording.work.declared.span_tree import span_tree
-from foundation_lab.reporting.findings.wording import LISTED
+from foundation_lab.recording.work.kinds import work_of
 from foundation_lab.units.formatting import duration_text, joined
 from foundation_lab.units.values import Formatter
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Iterator, Sequence
 
+    from foundation_lab.analytics.explore.result import Analysis
+    from foundation_lab.recording.recording import Recording
     from foundation_lab.recording.work.declared.span_tree import SpanTree
-    from foundation_lab.reporting.findings.evidence import Evidence
+
+_MOST_LISTED: Final = 3
+"""The slowdowns that are kept, and the inner spans of each."""
 
 _MOST_TRACED: Final = 20
 """Only the largest anomalies and trends are traced, since each is compared with every caller."""
@@ -50,24 +51,40 @@ class Slowdown(NamedTuple):
     spans: int
 
 
-def slowdowns(evidence: Evidence) -> list[Slowdown]:
+def has_inner_spans(run: Recording) -> bool:
+    """Return whether a recording is of an application whose spans wait for other spans."""
+    tree = span_tree(run)
+    if tree is None:
+        return False
+    own = {work.kind.name for work in work_of(run) if len(work.ended)}
+    return not own.isdisjoint(tree.with_children)
+
+
+def slowdowns(run: Recording, anomalies: Analysis, trends: Analysis) -> list[Slowdown]:
     """Return the slowdowns that delayed the outermost spans most. No inner span is repeated."""
-    if evidence not in _FOUND:
-        tree = span_tree(evidence.recording) if evidence.has_inner_spans else None
-        _FOUND[evidence] = [] if tree is None else _merged(list(_traced(evidence, tree)))
-    return _FOUND[evidence]
+    tree = span_tree(run)
+    if tree is None:
+        return []
+    return _merged(list(_traced(run, tree, _slow_periods(run, anomalies.frame, trends.frame))))
 
 
-def span_lines(evidence: Evidence) -> list[str]:
-    """Return a clause for each slowdown, or else for where the slowest spans spend their time."""
-    write = Formatter(evidence.recording.clock)
-    return [_clause(each, write) for each in slowdowns(evidence)] or [
-        on_largest_spans(stream, duration_text(mean), shares)
-        for stream, mean, shares in _largest_stages(evidence)
-    ]
+def on_slowdowns(run: Recording, found: Sequence[Slowdown]) -> list[str]:
+    """Return a clause for each slowdown."""
+    return [_clause(each, Formatter(run.clock)) for each in found]
 
 
-_FOUND: Final[WeakKeyDictionary[Evidence, list[Slowdown]]] = WeakKeyDictionary()
+def on_largest_stages(run: Recording, breakdown: Analysis) -> Iterator[str]:
+    """Yield a clause on where each of the slowest streams spends its time.
+
+    A span's own time may be a wait for its children's pool, so the next stage is then added.
+    """
+    span_of = span_names(run)
+    for rows in breakdown.frame.partition_by("stream")[:_MOST_LISTED]:
+        stream = rows["stream"][0]
+        ranked = rows.sort("slowest", descending=True, maintain_order=True)
+        largest = ranked.head(2 if ranked["stage"][0] == span_of[stream] else 1)
+        shares = dict(largest["stage", "slowest_share"].rows())
+        yield on_largest_spans(stream, duration_text(float(rows["slowest"].sum())), shares)
 
 
 def _clause(slowdown: Slowdown, write: Formatter) -> str:
@@ -81,31 +98,11 @@ def _clause(slowdown: Slowdown, write: Formatter) -> str:
     return f"{outer} slowed down {change}; {inner} added {duration_text(slowdown.added)} of that"
 
 
-def _largest_stages(evidence: Evidence) -> Iterator[tuple[str, float, dict[str, float]]]:
-    """Yield the slowest streams, each with its mean and the share of its largest stage.
-
-    A span's own time may be a wait for its children's pool, so the next stage is then added.
-    """
-    if not evidence.has_inner_spans or evidence.breakdown is None:
-        return
-    span_of = span_names(evidence.recording)
-    for rows in evidence.breakdown.frame.partition_by("stream")[:LISTED]:
-        stream, ranked = (
-            rows["stream"][0],
-            rows.sort("slowest", descending=True, maintain_order=True),
-        )
-        largest = ranked.head(2 if ranked["stage"][0] == span_of[stream] else 1)
-        yield stream, float(rows["slowest"].sum()), dict(largest["stage", "slowest_share"].rows())
-
-
-def _slow_periods(evidence: Evidence) -> Iterator[tuple[str, float, float]]:
+def _slow_periods(run: Recording, *frames: pl.DataFrame) -> Iterator[tuple[str, float, float]]:
     """Yield each span with a period in which it degraded. Anomalies have the more exact times."""
     has_risen = (pl.col("outcome") == "found") & (pl.col("value") > pl.col("baseline"))
-    anomalies, trends = (
-        evidence.analysis(analyse).frame.filter(has_risen).head(_MOST_TRACED)
-        for analyse in (find_anomalies, api.trends)
-    )
-    span_of = span_names(evidence.recording)
+    anomalies, trends = (frame.filter(has_risen).head(_MOST_TRACED) for frame in frames)
+    span_of = span_names(run)
     for stream, start, end in anomalies["stream", "start", "end"].iter_rows():
         yield span_of[stream], start, end
     for stream, start, end, shape in trends["stream", "start", "end", "shape"].iter_rows():
@@ -113,15 +110,16 @@ def _slow_periods(evidence: Evidence) -> Iterator[tuple[str, float, float]]:
             yield span_of[stream], (start + end) / 2 if shape == "gradual" else start, end
 
 
-def _traced(evidence: Evidence, tree: SpanTree) -> Iterator[Slowdown]:
+def _traced(
+    run: Recording, tree: SpanTree, periods: Iterator[tuple[str, float, float]]
+) -> Iterator[Slowdown]:
     """Yield a slowdown for each slow period and each outermost span that it notably delayed."""
-    run, counts = evidence.recording, evidence.recording.counts
     times_of = cache(lambda name: self_times(tree, run.work(name)))
     # A single span around the whole program has no baseline, so its children take its place.
-    repeated = {name for name in own_work_of(run) if counts.get(f"{name}.start", 0) > 1}
+    repeated = {name for name in own_work_of(run) if run.counts.get(f"{name}.start", 0) > 1}
     tops = [name for name, callers in tree.callers.items() if repeated.isdisjoint(callers)]
     roots = repeated & {*tree.roots, *tops}
-    for span, start, end in _slow_periods(evidence):
+    for span, start, end in periods:
         if span not in tree.callers:
             continue
         if (own := _compared(*times_of(span), start, end)) is None:
@@ -177,10 +175,10 @@ def _merged(found: list[Slowdown]) -> list[Slowdown]:
             continue
         for place, old in enumerate(kept):
             if old.outer == new.outer and new.start < old.end and old.start < new.end:
-                if len(old.inner) < LISTED:
+                if len(old.inner) < _MOST_LISTED:
                     added = old.added + new.added * new.spans / old.spans
                     kept[place] = old._replace(inner=old.inner + new.inner, added=added)
                 break
         else:
             kept.append(new)
-    return kept[:LISTED]
+    return kept[:_MOST_LISTED]

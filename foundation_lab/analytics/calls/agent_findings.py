@@ -1,8 +1,7 @@
-"""What became of the sessions and messages of agents, in sentences and key figures."""
+"""What became of the sessions and messages of agents, in sentences."""
 
 from __future__ import annotations
 
-import math
 from collections import Counter
 from collections.abc import Collection
 from typing import Final
@@ -18,18 +17,14 @@ from foundation_lab.analytics.calls.session_example import (
     overdue_sessions,
     role_of,
 )
-from foundation_lab.analytics.run_tables.summary import Summary
-from foundation_lab.analytics.streams.ledger import items_of
-from foundation_lab.analytics.usage.reading import period_of
-from foundation_lab.measures.measure import measure_stream
+from foundation_lab.analytics.run_tables.protocols import protocols
+from foundation_lab.analytics.run_tables.tokens import failed_calls
+from foundation_lab.analytics.streams.account import requests_in
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.sessions.absences import absences
 from foundation_lab.recording.sessions.labels import ending_text, noun_for
 from foundation_lab.recording.sessions.table import TOO_LATE, later_ends, open_sessions, sessions_of
 from foundation_lab.recording.texts.secrets import without_secrets
-from foundation_lab.recording.work.kinds import SESSIONS, work_named
-from foundation_lab.reporting.agent_sections.models import failed_calls
-from foundation_lab.reporting.phrases import when
 from foundation_lab.telemetry.events import agent, coordination, fault
 from foundation_lab.units.formatting import count_text, duration_text
 
@@ -45,26 +40,7 @@ _WHY_LOST: Final = {
 """How messages were lost, by the reason of their drop. All others are states of receivers."""
 
 
-def key_figures(recording: Recording, summary: Summary) -> dict[str, str]:
-    """Return how many sessions completed, how long they took, and how many messages were lost."""
-    figures, sessions = {}, recording.sessions
-    if len(sessions):
-        every = items_of(work_named(recording, SESSIONS.name))
-        metrics = measure_stream(every, recording.horizon, *period_of(recording))
-        noun = noun_for(sessions["protocol"].unique())
-        completed = metrics.count - int(metrics.bounds("failed").high)
-        figures[f"{noun}s completed"] = f"{completed:,} of {metrics.count:,}"
-        if not (math.isnan(metrics.p50) or summary.requests.started):  # requests fill the row
-            figures["median time to a result"] = duration_text(metrics.p50)
-    elif len(still_open := open_sessions(recording)):
-        noun = noun_for(still_open["protocol"].unique())
-        figures[f"{noun}s still open"] = f"{len(still_open):,}"
-    if any(each.sent for each in summary.protocols):
-        figures["agent messages lost"] = f"{sum(each.lost for each in summary.protocols):,}"
-    return figures
-
-
-def trouble(recording: Recording, summary: Summary, stated: Collection[str] = ()) -> list[str]:
+def trouble(recording: Recording, stated: Collection[str] = ()) -> list[str]:
     """Return what went wrong with agents, their sessions and their language models, as clauses.
 
     `stated` names the kinds of work whose losses the answer has described already.
@@ -72,9 +48,9 @@ def trouble(recording: Recording, summary: Summary, stated: Collection[str] = ()
     clauses = [] if "sessions" in stated else [*_failed(recording), *_left_open(recording)]
     clauses += idle_agents.stalls(recording)
     # Without sessions, no outcome shows the effect of lost messages.
-    lost = sum(each.lost for each in summary.protocols) if recording.sessions.is_empty() else 0
+    lost = sum(each.lost for each in protocols(recording)) if recording.sessions.is_empty() else 0
     if lost and "agent_messages" not in stated:
-        sent = sum(each.sent for each in summary.protocols)
+        sent = sum(each.sent for each in protocols(recording))
         clauses.append(f"agents lost {lost:,} of {count_text(sent, 'message')} {_how(recording)}")
     if agent.StateChange.event_name in recording.counts:
         states = recording.frame(agent.StateChange).unique("agent_id", keep="last")
@@ -82,23 +58,23 @@ def trouble(recording: Recording, summary: Summary, stated: Collection[str] = ()
             clauses.append(f"{count_text(down, 'agent')} crashed and stayed down")
     failed = None if "model_calls" in stated else failed_calls(recording)
     # A simulation's findings trace failed requests to their cause, which an import's do not.
-    if failed and not (recording.facts.is_simulated and summary.requests.started):
+    if failed and not (recording.facts.is_simulated and _has_requests(recording)):
         clauses.append(failed)
     return clauses
 
 
-def reasons(recording: Recording, summary: Summary) -> list[tuple[str, str]]:
+def reasons(recording: Recording) -> list[tuple[str, str]]:
     """Return why sessions failed, and one explained session, as headings and sentences."""
     example = example_session(recording)
     if example is None:
         return []
     noun = noun_for(sessions_of(recording).all["protocol"].unique())
     role = role_of(recording, example)
-    lines = [("Lost results", sentence) for sentence in unannounced(recording)]
     if role == "The slowest":
-        return lines if summary.requests.started else [*lines, (f"Slowest {noun}", example.text)]
+        return [] if _has_requests(recording) else [(f"Slowest {noun}", example.text)]
+    lines = []
     if recording.sessions["error"].count():
-        lines.insert(0, (f"Failed {noun}s", _failures(recording, noun)))
+        lines.append((f"Failed {noun}s", _failures(recording, noun)))
     return [*lines, (f"{role} {noun}", example.text)]
 
 
@@ -111,6 +87,11 @@ def unannounced(recording: Recording) -> list[str]:
     part = f"{lost['number'].n_unique():,} of {count_text(len(completed), noun)}"
     types = ", ".join(f"{count:,} {name}" for name, count in Counter(lost["type"]).most_common())
     return [without_secrets(f"In {part}, a message with the result was lost ({types}).")]
+
+
+def _has_requests(recording: Recording) -> bool:
+    total, _ = requests_in(recording)
+    return bool(total.started)
 
 
 def _failed(recording: Recording) -> list[str]:
@@ -132,7 +113,7 @@ def _scope(recording: Recording, times: pl.Series) -> str:
     """Return when something happened."""
     # After the sentences on faults, a count with times would read as further trouble.
     has_faults = fault.Injected.event_name in recording.counts
-    return "in the whole run" if has_faults else when(times, recording.clock)
+    return "in the whole run" if has_faults else recording.clock.when(times.to_list())
 
 
 def _how(recording: Recording) -> str:

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any, cast, get_args
 
 import msgspec
 
+from foundation_lab.analytics.description import tabulate
 from foundation_lab.analytics.objectives.verdicts import Verdict, objectives
 from foundation_lab.analytics.run_tables.failures import Failures, failures
 from foundation_lab.analytics.run_tables.incidents import (
@@ -65,12 +66,16 @@ from foundation_lab.analytics.streams.account import Client, requests_in
 from foundation_lab.analytics.subjects import refuse_several
 from foundation_lab.analytics.usage.bottleneck import Bottleneck
 from foundation_lab.analytics.usage.reading import overview
+from foundation_lab.documents import html
+from foundation_lab.documents.blocks import Block, Paragraph, Section
+from foundation_lab.prose import code
 from foundation_lab.recording.inputs import opened
 from foundation_lab.recording.overview import understood
 from foundation_lab.recording.remembered import remembered
 from foundation_lab.recording.work.estimates import caution_on, estimates_in
 from foundation_lab.telemetry import events
 from foundation_lab.units.formatting import length_text
+from foundation_lab.units.values import Formatter
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -164,9 +169,15 @@ class Summary(msgspec.Struct, frozen=True):
     bottleneck: Bottleneck = msgspec.field(default_factory=Bottleneck)
 
     def _repr_html_(self) -> str:
-        from foundation_lab.reporting.notebook_html import summary_cell  # noqa: PLC0415  (a higher layer)
-
-        return summary_cell(self)
+        made_by = f", made by {self.run.call}" if self.run.call else ""
+        blocks: list[Block] = [Paragraph([f"summary of {code(self.run.name)}{made_by}"])]
+        write = Formatter(in_model_time=self.run.is_simpy_model and not self.run.declares_time_unit)
+        for name in self.__struct_fields__:
+            entries = getattr(self, name)
+            if entries and isinstance(entries, tuple) and hasattr(entries[0], "about"):
+                table = tabulate(type(entries[0]), entries, write)
+                blocks.append(Section(entries[0].about.title, [table], is_folded=name != "clients"))
+        return html.for_notebook(blocks)
 
 
 def summarise(recording: Recording | str | Path) -> Summary:

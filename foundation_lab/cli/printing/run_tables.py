@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from foundation_lab.analytics.description import Description, table_of_entries, times
-from foundation_lab.analytics.run_tables.streams import periods_table, streams_table
+from foundation_lab.analytics.run_tables.streams import periods_table
 from foundation_lab.analytics.streams.account import SUCCESSES_ONLY, Client
 from foundation_lab.analytics.streams.latency import metric_columns, percentile_columns
 from foundation_lab.documents.layout import TextTable
@@ -23,7 +23,6 @@ if TYPE_CHECKING:
     from foundation_lab.analytics.run_tables.failures import Failure
     from foundation_lab.analytics.run_tables.summary import Summary
     from foundation_lab.analytics.streams.latency import Latency
-    from foundation_lab.documents.card import Card
     from foundation_lab.recording.recording import Recording
 
 _MOST_ROWS: Final = 30
@@ -54,15 +53,13 @@ class Section(NamedTuple):
     note: str = ""
 
 
-def tables_of_recording(recording: Recording, summary: Summary, card: Card) -> Iterator[Section]:
-    """Yield the tables that follow the summary in `card`. Some may be empty."""
+def tables_of_recording(recording: Recording, summary: Summary) -> Iterator[Section]:
+    """Yield the tables that follow the findings. Some may be empty."""
     clock = recording.clock
     for table in chosen_tables(summary, lambda name: name in _OF_MODELS):
         hidden = _ONLY_IN_REPORT | (_ONLY_IF_ANY & table.empty_columns)
         yield _section(table.without(hidden)._replace(note=""), clock)
     if not summary.run.is_simpy_model:
-        if summary.faults or not card.table.rows:  # otherwise the card lists the streams
-            yield _section(streams_table(recording), clock)
         yield _section(periods_table(summary).without({"to", *_MINOR_METRICS}), clock)
     yield _alerts(summary, clock)
     yield _services(summary)

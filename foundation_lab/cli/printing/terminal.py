@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+import math
 import shutil
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, Literal
 
 from rich import box
 from rich.table import Table
@@ -11,47 +12,50 @@ from rich.text import Text
 
 from foundation_lab.analytics.objectives.judge import TOO_LONG, stood_still
 from foundation_lab.analytics.objectives.slos.table import (
-    MeasuredFaults,
-    VerdictTable,
     table_of,
-    verdict_table,
 )
+from foundation_lab.analytics.run_tables.summary import lazy_summary
 from foundation_lab.cli.printing.run_tables import tables_of_aggregates, tables_of_recording
+from foundation_lab.documents import text
+from foundation_lab.documents.blocks import Section
 from foundation_lab.documents.card import Card
-from foundation_lab.prose import code, sentence, wrapped
+from foundation_lab.experiments.impact.wording import noun_of
+from foundation_lab.prose import sentence, wrapped
+from foundation_lab.recording.work.kinds import REQUESTS
 from foundation_lab.units.formatting import count_text
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
 
     from foundation_lab.analytics.run_tables.aggregate_summary import AggregateSummary
-    from foundation_lab.analytics.run_tables.summary import Run, Summary
-    from foundation_lab.cli.printing.run_tables import Section
+    from foundation_lab.analytics.run_tables.summary import Run
+    from foundation_lab.cli.printing.run_tables import Section as TitledTable
+    from foundation_lab.documents.blocks import Block
     from foundation_lab.recording.recording import Recording
 
 _WIDTH: Final = 100
+
+_TONES: Final = {"good": "bold green", "bad": "bold red", "neutral": "bold"}
 
 _NOT_KEPT: Final = (
     "Only aggregates were kept. For the report, faults, alerts and agents, use --keep events."
 )
 
 
-def render(
-    card: Card, recording: Recording, summary: Summary, faults: MeasuredFaults | None = None
-) -> Text:
-    """Return the verdicts and the findings of a run, followed by its tables."""
-    return _page(
-        verdict_table(recording, faults),
-        card,
-        summary.run,
-        tables_of_recording(recording, summary, card),
-    )
+def render(recording: Recording, blocks: Sequence[Block]) -> Text:
+    """Return the sections of a run's report that a terminal shows, followed by its tables."""
+    summary = lazy_summary(recording)
+    return _page(blocks, summary.run, tables_of_recording(recording, summary))
 
 
 def render_aggregates(summary: AggregateSummary, cautions: Sequence[str] = ()) -> Text:
     """Return the same for a run that kept only aggregates."""
-    verdicts = table_of(summary.objectives) if summary.objectives else None
-    return _page(verdicts, _card_of(summary, cautions), summary.run, tables_of_aggregates(summary))
+    blocks = [Section("", _card_of(summary, cautions).blocks(), tone="neutral")]
+    if summary.objectives:
+        verdicts = table_of(summary.objectives)
+        tone: Literal["good", "bad"] = "good" if verdicts.all_met else "bad"
+        blocks.insert(0, Section("", verdicts.card.blocks(), tone=tone))
+    return _page(blocks, summary.run, tables_of_aggregates(summary))
 
 
 def plain_table(title: str, left: Sequence[str], right: Sequence[str]) -> Table:
@@ -76,34 +80,36 @@ def _card_of(summary: AggregateSummary, cautions: Sequence[str]) -> Card:
     facts = list(summary.run.defects)
     for client in summary.clients:
         if client.standstill is not None:
-            facts.append(f"{code(client.name)} requests {stood_still(client.standstill)}")
+            facts.append(f"{noun_of(REQUESTS, client.name)}s {stood_still(client.standstill)}")
         if client.unknown:
-            facts.append(f"{client.unknown:,} {code(client.name)} requests {TOO_LONG}")
+            facts.append(f"{count_text(client.unknown, noun_of(REQUESTS, client.name))} {TOO_LONG}")
     if (requests := summary.requests).count:
         facts.append(f"{requests.failed:,} of {count_text(requests.count, 'request')} failed")
     headline, *others = facts or [f"the run had {count_text(summary.run.events, 'event')}"]
     return Card(sentence(headline), details=others, footer=[_NOT_KEPT], cautions=cautions)
 
 
-def _styled(card: Card, width: int, style: str) -> Text:
-    text = Text(card.text(width))
-    text.stylize(style, 0, len(wrapped(card.headline, width)))
-    return text
+def _styled(block: Block, width: int) -> Text:
+    """Return a block with its title or its headline set apart."""
+    styled = Text(text.render([block], width))
+    if isinstance(block, Section) and block.title:
+        styled.stylize("bold cyan", 0, len(wrapped(block.title, width)))
+    elif isinstance(block, Section) and block.tone:
+        styled.stylize(_TONES[block.tone], 0, len(text.render(block.blocks[:1], width)))
+    return styled
 
 
-def _page(verdicts: VerdictTable | None, card: Card, run: Run, sections: Iterable[Section]) -> Text:
+def _page(blocks: Sequence[Block], run: Run, sections: Iterable[TitledTable]) -> Text:
     width = min(shutil.get_terminal_size((_WIDTH, 0)).columns, _WIDTH)
-    page = _styled(card, width, "bold")
-    if verdicts is not None:
-        style = "bold green" if verdicts.all_met else "bold red"
-        page = Text.assemble(_styled(verdicts.card, width, style), "\n\n", page)
+    page = Text("\n\n").join(filter(None, (_styled(block, width) for block in blocks)))
 
-    def add_line(text: str | None, style: str = "") -> None:
-        for line in (text or "").splitlines():
+    def add_line(lines: str | None, style: str = "") -> None:
+        for line in (lines or "").splitlines():
             page.append(f"\n{wrapped(line, width)}", style)
 
     add_line(run.error, "red")
-    add_line(None if run.estimate in card.cautions else run.estimate, "yellow")
+    if run.estimate and wrapped(run.estimate, math.inf) not in " ".join(page.plain.split()):
+        add_line(run.estimate, "yellow")
     for section in sections:
         if section.table.rows:
             page.append(f"\n\n{section.title}", "bold cyan")

@@ -1,4 +1,4 @@
-"""The calls, requests and investigation that the answer and the views of a report rest on.
+"""The results that the sections of a report share, so that each is computed only once.
 
 All calls of a long run or a large import take several times the memory of its events, so these come
 from a sample of its requests. Counts, latencies and the slowest requests are exact in any case.
@@ -7,47 +7,47 @@ from a sample of its requests. Counts, latencies and the slowest requests are ex
 # ruff: noqa: PLC0415  (only an import needs the root cause analysis)
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+import math
 from dataclasses import replace
-from functools import cached_property
+from functools import cached_property, partial
 from typing import TYPE_CHECKING
 
+import msgspec
 import numpy as np
 import polars as pl
 
 from foundation_lab import analytics
-from foundation_lab._upward import verbs
+from foundation_lab.analytics.analyses import api
 from foundation_lab.analytics.analyses.breakdown.api import breakdown
 from foundation_lab.analytics.analyses.breakdown.selection import leading_spans
-from foundation_lab.analytics.analyses.trends.latency_drift import Drift, drift_of
-from foundation_lab.analytics.explore.result import Analysis
+from foundation_lab.analytics.analyses.correlations import analysis as correlations
+from foundation_lab.analytics.analyses.slow_spans import Slowdown, has_inner_spans, slowdowns
+from foundation_lab.analytics.explore.dispatch import survey_of
+from foundation_lab.analytics.explore.query import Query
 from foundation_lab.analytics.streams.end_to_end import (
     leading_streams,
     longer_journeys,
     process_streams,
 )
 from foundation_lab.analytics.streams.ledger import items_of
+from foundation_lab.analytics.streams.streams import streams_of
 from foundation_lab.analytics.usage.reading import is_too_large
+from foundation_lab.experiments.anomalies import anomalies
+from foundation_lab.output.memory import free_bytes
 from foundation_lab.recording.calls import finished_requests, imported_calls
 from foundation_lab.recording.excerpt import between, excerpt, is_in_sample
-from foundation_lab.recording.recording import Recording
-from foundation_lab.recording.work.declared.span_tree import span_tree
-from foundation_lab.recording.work.kinds import (
-    MESSAGES,
-    REQUESTS,
-    Work,
-    has_entities,
-    main_work,
-    work_named,
-    work_of,
-)
+from foundation_lab.recording.schema import SAMPLE
+from foundation_lab.recording.time_arguments import seconds_for
+from foundation_lab.recording.work.kinds import REQUESTS, has_entities, main_work
 from foundation_lab.reporting.findings.faults import Faults, faults_of
-from foundation_lab.reporting.views.examples import EXAMPLES, Example, chosen, examples, windows_of
 from foundation_lab.telemetry.events.simpy import is_simpy_model
 from foundation_lab.telemetry.pattern import StoredName
 
 if TYPE_CHECKING:
-    from foundation_lab.investigation import Investigation
+    from foundation_lab.analytics.explore.result import Analysis
+    from foundation_lab.investigation.searched_import import SearchedImport
+    from foundation_lab.recording.recording import Recording
+    from foundation_lab.reporting.views.examples import Example
 
 MOST_EVENTS = 1_000_000
 """Above this many events, the calls of a simulation are sampled, which bounds a report's memory."""
@@ -61,20 +61,14 @@ SAMPLED_CALLS = 250_000
 LEAST_SAMPLE = 2_000
 """The fewest requests in a sample. About 20 of them then lie beyond the p99."""
 
-_MORE_FAILURES = 0.01
-"""A steady rise of latency does not explain a period whose share of failures is higher by this much
-than at other times. One percent is also what a report accepts as usual."""
+_MOST_BYTES = 2e9
+"""The most memory that the report of a large import may take, even if more is free."""
 
-_SLOWER = 1.5
-"""Nor does it explain a period whose median is this many times what the rise has reached, or whose
-ratio of p99 to p50 has grown by this factor. The value is a convention."""
+_BYTES_OF_REQUEST = 400
+"""The memory that a report needs for each request of a large import."""
 
-_MARGIN = 0.03
-"""The share of a recording, at either end, that is too short to show normal times."""
-
-_MOST_CLIENTS = 3
-"""The busiest clients whose trends are tested singly. Each test adds a chance of one in a thousand
-of a false trend."""
+_BYTES_OF_CALL = 1500
+"""The memory that it needs for each call, if it loads all of them."""
 
 _COLUMNS = ("sequence", "time", "outcome", "error", "duration", "correlation_id")
 
@@ -82,7 +76,7 @@ _COLUMNS = ("sequence", "time", "outcome", "error", "duration", "correlation_id"
 class Evidence:
     """What is known about the requests of a recording; each part is computed on its first use.
 
-    A simulation has `faults`. Only an import has `found`, and what follows from it.
+    A simulation has `faults`. Only an import has a `search`.
 
     Args:
         recording: The run or the import.
@@ -100,7 +94,6 @@ class Evidence:
         self.recording = recording
         self.may_call_function = may_call_function
         self._most_repeated_events = most_repeated_events
-        self._analyses: dict[Callable[[Recording], Analysis], Analysis] = {}
 
     @cached_property
     def _is_large_import(self) -> bool:
@@ -143,7 +136,7 @@ class Evidence:
     @property
     def has_latencies(self) -> bool:
         """Whether any main work has ended; in a SimPy model, only requests count."""
-        main = self.main_work
+        main = main_work(self.recording)
         if main is None or (self.is_simpy_model and main.kind != REQUESTS):
             return False
         return not items_of(main).is_open.all()
@@ -155,20 +148,54 @@ class Evidence:
         streams = [*leading_streams(run), *process_streams(run)] if has_entities(run) else []
         return any(not stream.items.is_open.all() for stream in streams)
 
-    @cached_property
-    def has_inner_spans(self) -> bool:
-        """Whether the recording is of an application whose spans wait for other spans."""
-        tree = span_tree(self.recording)
-        if tree is None:
-            return False
-        own = {work.kind.name for work in work_of(self.recording) if len(work.ended)}
-        return not own.isdisjoint(tree.with_children)
+    @property
+    def has_streams(self) -> bool:
+        """Whether there is work for the analyses."""
+        return self.has_latencies or self.has_entities
 
-    def analysis(self, analyse: Callable[[Recording], Analysis]) -> Analysis:
-        """Return the result of a function such as `lab.trends`, which is computed only once."""
-        if analyse not in self._analyses:
-            self._analyses[analyse] = analyse(self.recording)
-        return self._analyses[analyse]
+    @cached_property
+    def percentiles(self) -> Analysis:
+        """The result of `lab.percentiles`."""
+        return api.percentiles(self.recording)
+
+    @cached_property
+    def trends(self) -> Analysis:
+        """The result of `lab.trends`."""
+        return api.trends(self.recording)
+
+    @cached_property
+    def anomalies(self) -> Analysis:
+        """The result of `lab.anomalies`."""
+        return anomalies(self.recording)
+
+    @cached_property
+    def correlations(self) -> Analysis | None:
+        """The correlations of the whole run, or of a part if its calls are too many to load.
+
+        A sample of requests would not do, since it distorts queue lengths and counts of failures.
+        """
+        run = self.recording
+        if self.weight == 1:
+            return _correlated(run)
+        first, last = run.horizon
+        length = (last - first) / self.weight
+        onsets = self.anomalies.frame["start"].drop_nulls()
+        middle = onsets[0] if len(onsets) else np.median(self.requests["time"].to_numpy())
+        start = min(max(float(middle) - length / 2, first), last - length)
+        part = run.between(seconds_for(run, start), seconds_for(run, start + length))
+        if not streams_of(part):
+            return None
+        result = _correlated(part)
+        scope = f"only {run.clock.period(start, start + length)} of this large run was correlated"
+        card = replace(result._card, cautions=(scope, *result._card.cautions))
+        return replace(result, _card=card)
+
+    @cached_property
+    def slowdowns(self) -> list[Slowdown]:
+        """The periods in which inner spans delayed the outer spans of an application."""
+        if not has_inner_spans(self.recording):
+            return []
+        return slowdowns(self.recording, self.anomalies, self.trends)
 
     @cached_property
     def breakdown(self) -> Analysis | None:
@@ -177,24 +204,13 @@ class Evidence:
         shown = process_streams if self.has_entities else longer_journeys
         # A declared entity replaces the processes, which would mostly repeat it.
         names = [] if is_too_large(run) else [one.name for one in leading_spans(run) or shown(run)]
-        result = breakdown(run, stream=names) if names or self.has_inner_spans else None
+        result = breakdown(run, stream=names) if names or has_inner_spans(run) else None
         return result if result is not None and len(result.frame) else None
-
-    @property
-    def timed(self) -> str:
-        """The word for what the `breakdown` divides, as it begins a heading."""
-        is_of_processes = self.has_entities and not leading_spans(self.recording)
-        return "Lifetime" if is_of_processes else "Latency"
 
     @property
     def is_searched(self) -> bool:
         """Whether the report looks for incidents; a simulation knows its faults."""
         return bool(self.recording.facts.files)
-
-    @property
-    def main_work(self) -> Work | None:
-        """The work that the recording stands for, also if none of it has ended."""
-        return main_work(self.recording)
 
     @cached_property
     def faults(self) -> Faults:
@@ -204,11 +220,6 @@ class Evidence:
             may_call_function=self.may_call_function,
             most_events=self._most_repeated_events,
         )
-
-    @property
-    def imported_messages(self) -> pl.DataFrame:
-        """The handled messages of an import; of a large one, those of the `sample`."""
-        return work_named(self.sample, MESSAGES.name).ended
 
     @cached_property
     def sample(self) -> Recording:
@@ -221,83 +232,22 @@ class Evidence:
         return excerpt(self.recording, self.requests.filter(is_chosen)["correlation_id"])
 
     @cached_property
-    def found(self) -> Investigation:
-        """The investigation, with the figures of all requests."""
-        from foundation_lab.investigation.result import Requests
+    def search(self) -> SearchedImport:
+        """The incidents of an import."""
+        from foundation_lab.investigation.searched_import import SearchedImport
 
-        found = verbs.investigate(self.recording)
-        if self.weight == 1:
-            return found
-        usual, during = self.sides(found)
-        if during is None:
-            return replace(found, during=Requests.of(usual))
-        return replace(found, before=Requests.of(usual), during=Requests.of(during))
-
-    @cached_property
-    def drift(self) -> Drift | None:
-        """The drift of latency, without the periods that came and went."""
-        if self.requests.is_empty():
-            return None
-        return drift_of(self.at_usual_times(self.requests))
-
-    @cached_property
-    def hidden_drifts(self) -> Mapping[str, Drift | None]:
-        """The trends of the busiest clients, by subject, if all requests together have none.
-
-        A growing share of fast requests can hide that every kind of request becomes slower.
-        """
-        if self.drift is None or self.drift.has_trend or "service" not in self.requests.columns:
-            return {}
-        rows = self.at_usual_times(self.requests, "service").drop_nulls("service")
-        counts = rows.group_by("service").len().sort("len", "service", descending=[True, False])
-        drifts = {
-            f"latency of {name}": drift_of(rows.filter(service=name))
-            for name in counts["service"].head(_MOST_CLIENTS)
-        }
-        return {subject: each for subject, each in drifts.items() if each and each.has_trend}
-
-    def at_usual_times(self, work: pl.DataFrame, *more: str) -> pl.DataFrame:
-        """Return the work outside the `passing_periods`, with the main columns and some `more`."""
-        rows = work.select("time", "outcome", "duration", *more)
-        starts, ends = np.sort(np.reshape(self.passing_periods, (-1, 2)), axis=0).T
-        times = rows["time"].to_numpy()
-        # Outside all periods, as many of them have ended as have begun.
-        return rows.filter(starts.searchsorted(times, "right") == ends.searchsorted(times))
-
-    @cached_property
-    def passing_periods(self) -> list[tuple[float, float]]:
-        """The incidents that have normal times on both sides."""
-        first, last = self.requests.select(pl.min("time"), last=pl.max("time")).row(0)
-        margin = _MARGIN * (last - first)
-        spans = self.found.periods.select("start", "end").rows()
-        return [
-            (start, end) for start, end in spans if first + margin < start and end < last - margin
-        ]
-
-    @cached_property
-    def periods(self) -> pl.DataFrame:
-        """The periods of `found`, without those that are only the end of a steady rise."""
-        periods, drift = self.found.periods, self.drift
-        if periods.is_empty() or drift is None or not (drift.is_steady and drift.rises):
-            return periods
-        spans = periods.select("start", "end").rows()
-        return periods.filter([not self._is_part_of(drift, *each) for each in spans])
+        return SearchedImport(self.recording, self.requests, is_sampled=self.weight > 1)
 
     @property
-    def incidents(self) -> pl.DataFrame:
-        """The incidents of `found` that are among the `periods`."""
-        return self.found.incidents.join(
-            self.periods, on=["start", "end"], how="semi", maintain_order="left"
-        )
-
-    @property
-    def unusual_spans(self) -> list[tuple[float, float]]:
-        """The starts and ends of the `periods`, the worst first."""
-        return self.periods.select("start", "end").rows()
+    def incidents(self) -> list[tuple[float, float]]:
+        """The periods that a search found, the worst first. A simulation has none."""
+        return self.search.spans if self.is_searched else []
 
     @cached_property
     def examples(self) -> list[Example]:
         """Slow and failed requests with their calls, the slowest first."""
+        from foundation_lab.reporting.views.examples import EXAMPLES, chosen, examples, windows_of
+
         if self.requests.is_empty():
             return []
         rows = chosen(self.requests, windows_of(self.recording), EXAMPLES)
@@ -306,27 +256,29 @@ class Evidence:
         own = excerpt(self.recording, rows["correlation_id"].drop_nulls(), rows["sequence"])
         return examples(own, chosen(analytics.requests(own.calls), windows_of(own), EXAMPLES))
 
-    def sides(self, found: Investigation) -> tuple[pl.DataFrame, pl.DataFrame | None]:
-        """Return the requests of normal times, and those of the change if there is one."""
-        rows, time = self.requests.select("time", "outcome", "duration"), pl.col("time")
-        if found.start is None:
-            return rows, None
-        during = time.is_between(found.start, found.end)
-        normal = pl.any_horizontal(time.is_between(*each, closed="left") for each in found.normal)
-        return rows.filter(normal & ~during), rows.filter(during)
 
-    def _is_part_of(self, rise: Drift, start: float, end: float) -> bool:
-        """Return whether a steady rise explains why a period is worse than the time before it."""
-        from foundation_lab.investigation.result import Requests
+def within_memory(recording: Recording) -> Recording:
+    """Return a recording, or a sample of an import whose report would not fit into the memory."""
+    if not recording.facts.files:
+        return recording
+    from foundation_lab.investigation.survey import is_large
 
-        rows, is_inside = (
-            self.requests.select("time", "outcome", "duration"),
-            pl.col("time").is_between(start, end),
-        )
-        during, others = Requests.of(rows.filter(is_inside)), Requests.of(rows.filter(~is_inside))
-        if not (during.p50 and during.p99 and others.p50 and others.p99):
-            return False
-        has_more_failures = during.errors > others.errors + _MORE_FAILURES
-        has_longer_tail = during.p99 / during.p50 > _SLOWER * others.p99 / others.p50
-        is_on_the_line = others.p50 < during.p50 <= _SLOWER * rise.at(end)
-        return is_on_the_line and not (has_more_failures or has_longer_tail)
+    needed = for_all_calls = imported_calls(recording) * _BYTES_OF_CALL
+    room = free_bytes()
+    if is_large(recording):  # only its requests are loaded whole
+        needed = recording.counts.get("foundation.request.finished", 0) * _BYTES_OF_REQUEST
+        room = min(room, _MOST_BYTES)
+    if needed <= room:
+        return recording
+    share = 1 / math.ceil(for_all_calls / max(room, 1))
+    sample = between(recording, *recording.horizon, share=share)
+    sample.facts = msgspec.structs.replace(sample.facts, notes=recording.facts.notes)
+    return sample
+
+
+def _correlated(run: Recording) -> Analysis:
+    if SAMPLE not in run.counts:
+        return api.correlations(run)
+    # The names of metrics contain their labels, which a page may have to hide.
+    examine = partial(correlations.examine, with_metrics=False)
+    return correlations.conclude(survey_of("correlations", run, Query(), examine))

@@ -7,7 +7,6 @@ from dataclasses import dataclass
 from functools import cached_property
 from typing import Final
 
-from foundation_lab._upward import repeats
 from foundation_lab.analytics.fault_effects.counterfactual import (
     Counterfactual,
     FaultEffects,
@@ -17,6 +16,8 @@ from foundation_lab.analytics.fault_effects.episodes import Episode, period_of
 from foundation_lab.analytics.fault_effects.fault_table import FaultRow, fault_rows
 from foundation_lab.analytics.objectives.slos.error_budget import Split
 from foundation_lab.analytics.objectives.verdicts import Verdict
+from foundation_lab.experiments.impact.api import impact_for_report
+from foundation_lab.experiments.impact.counterfactuals import counterfactual_for_report
 from foundation_lab.experiments.impact.result import Impact
 from foundation_lab.experiments.impact.violations import Violation, violations_of, with_violations
 from foundation_lab.recording.recording import Recording
@@ -94,7 +95,7 @@ def faults_of(run: Recording, *, may_call_function: bool, most_events: int | Non
     elif run.facts.function is not None and not may_call_function:
         without_any = "only lab.impact and lab.report repeat a model function"
     else:
-        without_any = repeats.counterfactual_for_report(run)
+        without_any = counterfactual_for_report(run)
 
     if not measured.ledger.kinds and (isinstance(without_any, str) or not without_any.ledger.kinds):
         episode = Episode(tuple(measured.faults), period_of(measured.faults, run.horizon[1]), ())
@@ -108,7 +109,7 @@ def faults_of(run: Recording, *, may_call_function: bool, most_events: int | Non
     count = without_any.separate_faults
     impact: Impact | str = f"one rerun for each of its {count:,} faults would take long"
     if count <= MOST_SEPARATE_FAULTS and (count + 1) * len(run) <= _ALL_REPEATS * most_events:
-        impact = repeats.impact_for_report(run, count)
+        impact = impact_for_report(run, count)
     if isinstance(impact, str):
         return Faults(measured.without_counterfactual(), None, impact, without_any)
     return Faults(impact.episodes, impact, None, without_any)

@@ -1,4 +1,4 @@
-"""The key findings for imported telemetry, based on a search for incidents.
+"""The findings on imported telemetry, based on a search for incidents.
 
 Naming the wrong service would send the reader to the wrong place, so a service is named only if the
 evidence is strong.
@@ -6,10 +6,12 @@ evidence is strong.
 
 from __future__ import annotations
 
+import re
 from typing import TYPE_CHECKING, Final
 
 import polars as pl
 
+from foundation_lab.analytics.objectives.verdicts import objectives
 from foundation_lab.documents.card import Card
 from foundation_lab.investigation.metric_levels import course_of_metrics
 from foundation_lab.investigation.request_totals import totals_of
@@ -22,11 +24,12 @@ from foundation_lab.investigation.result import (
 )
 from foundation_lab.investigation.sources.freezes import STOOD_STILL
 from foundation_lab.investigation.timeline import describe_cause
-from foundation_lab.prose import plain
+from foundation_lab.prose import plain, sentence
 from foundation_lab.recording.schema import SAMPLE
 from foundation_lab.recording.work import checks
-from foundation_lab.recording.work.kinds import MESSAGES, REQUESTS, kind_named
-from foundation_lab.reporting.findings.components import other_trouble
+from foundation_lab.recording.work.kinds import MESSAGES, REQUESTS, kind_named, work_named
+from foundation_lab.reporting.findings import changes
+from foundation_lab.reporting.findings.components import busy_workers, other_trouble
 from foundation_lab.reporting.findings.requests import (
     USUAL_FAILURES,
     described,
@@ -34,14 +37,11 @@ from foundation_lab.reporting.findings.requests import (
     failing_route,
     has_failures,
     overall,
-    rise,
-    slowest_within,
 )
-from foundation_lab.reporting.findings.wording import Answer, Line, as_sentence, listed
-from foundation_lab.units.formatting import count_text, share_text
+from foundation_lab.reporting.findings.wording import Answer, Line, listed
+from foundation_lab.units.formatting import count_text, duration_text, share_text
 
 if TYPE_CHECKING:
-    from foundation_lab.analytics.run_tables.summary import Summary
     from foundation_lab.investigation import Investigation
     from foundation_lab.reporting.findings.evidence import Evidence
 
@@ -50,33 +50,41 @@ _MOST_LATE_REQUESTS: Final = 3
 few may be the last requests of the period itself, and do not show a recovery."""
 
 
-def answer(evidence: Evidence, summary: Summary) -> Answer:
+def answer(evidence: Evidence) -> Answer:
     """Return what went wrong, when, and which service is probably the cause."""
-    found = _of_search(evidence, summary)
-    if evidence.recording.facts.unknown_outcomes:
-        return found._replace(card=Card(f"{found.sentence} {UNKNOWN_OUTCOMES}"))
-    totals = None if len(evidence.requests) else totals_of(evidence.recording)
-    if totals is None:
-        return found
-    if found.is_trouble:
-        return found._replace(card=Card(f"{found.sentence} {as_sentence(totals.text)}"))
-    return Answer(Card(as_sentence(totals.text)), totals.failed > USUAL_FAILURES * totals.requests)
+    run = evidence.recording
+    other = [*map(plain, other_trouble(evidence)), *_failed_checks(evidence)]
+    further: list[str] = []
+    if evidence.search.found.start is None:
+        further = changes.headlines(evidence)
+        headline, is_trouble = _without_incident(evidence, other)
+    else:
+        headline, is_trouble = _change(evidence), True
+        if also := [*_trouble_at_other_times(evidence), *other]:
+            headline += f" Also: {'; '.join(also)}."
+
+    if run.facts.unknown_outcomes:
+        headline += f" {UNKNOWN_OUTCOMES}"
+    elif evidence.requests.is_empty() and (totals := totals_of(run)):
+        headline = f"{headline} {sentence(totals.text)}" if is_trouble else sentence(totals.text)
+        is_trouble |= totals.failed > USUAL_FAILURES * totals.requests
+    return Answer(Card(headline, findings=further), is_trouble)
 
 
 def reasons(evidence: Evidence) -> list[Line]:
     """Return the details that follow the answer: evidence, errors and slow requests."""
-    lines = [*_causes(evidence), *clues(evidence.found)]
+    lines = [*_causes(evidence), *clues(evidence.search.found)]
     if evidence.examples:
         lines += _errors_and_recovery(evidence)
     # A request that a freeze held up seems to have spent the time in whichever call was open.
     if (
         evidence.examples
-        and not evidence.found.services["reason"].str.starts_with(STOOD_STILL).any()
+        and not evidence.search.found.services["reason"].str.starts_with(STOOD_STILL).any()
     ):
-        lines += described(evidence.examples[0], "Slowest request", evidence.found.clock)
+        lines += described(evidence.examples[0], "Slowest request", evidence.search.found.clock)
         lines += _slow_in_period(evidence)
     share = f"one request in {evidence.weight:,}"
-    if scope := evidence.found.scope:
+    if scope := evidence.search.found.scope:
         exact = f" All requests are counted, but calls between services are estimated from {share}."
         lines.append(("Sample", scope + exact * (evidence.weight > 1)))
     elif evidence.weight > 1:
@@ -92,44 +100,63 @@ def clues(found: Investigation) -> list[Line]:
     return [(heading, text) for heading, text in named.items() if text]
 
 
-def _without_requests(evidence: Evidence) -> str:
-    """Return what metrics or logs show in which the search has found no incident."""
-    if SAMPLE in evidence.recording.counts:
-        return course_of_metrics(evidence.recording)
-    return "no period stands out" if evidence.found.examined else "there is too little to search"
-
-
-def _of_search(evidence: Evidence, summary: Summary) -> Answer:
-    found = evidence.found
-    other = [*map(plain, other_trouble(evidence, summary)), *_failed_checks(evidence)]
-    if found.start is not None:
-        further = [*_trouble_at_other_times(evidence), *other]
-        also = f" Also: {'; '.join(further)}." if further else ""
-        return Answer(Card(_change(evidence) + also), is_trouble=True)
-    slowdowns = rise(evidence)
+def _without_incident(evidence: Evidence, other: list[str]) -> tuple[str, bool]:
+    """Return how the work went as a whole, and whether that is trouble."""
+    found, rises = evidence.search.found, _rises(evidence)
+    is_trouble = found.during.errors > USUAL_FAILURES or bool(rises)
     facts = []
     if len(evidence.requests):
-        facts = [*slowdowns, overall(evidence, REQUESTS, evidence.requests)]
-    if evidence.weight == 1 and len(messages := evidence.imported_messages):
+        facts = [*rises, overall(evidence, REQUESTS, evidence.requests)]
+    if evidence.weight == 1 and len(
+        messages := work_named(evidence.recording, MESSAGES.name).ended
+    ):
         facts.append(overall(evidence, MESSAGES, messages))
-    is_trouble = found.during.errors > USUAL_FAILURES or bool(slowdowns)
-    is_trouble |= evidence.weight == 1 and has_failures(messages)
+        is_trouble |= has_failures(messages)
+
     if is_trouble or other:
-        sentence = "; ".join([*facts, *other] if is_trouble else [*other, *facts])
+        text = "; ".join([*facts, *other] if is_trouble else [*other, *facts])
     elif not facts:
-        sentence = "no request ended in this recording"
-        if sources := {*found.examined, *found.unexamined}:
-            has = f"this recording has {' and '.join(sorted(sources))} but no requests"
-            sentence = f"{has}; {_without_requests(evidence)}"
-    elif "traces" not in found.examined:
-        sentence = f"too few requests to find a change: {'; '.join(facts)}"
+        text = _without_requests(evidence)
     else:
-        has_doubts = any([found.unexamined, len(found.clues), len(found.other_changes)])
-        verdict = (
-            "no period stands out" if has_doubts or not found.has_outcomes else "nothing unusual"
-        )
-        sentence = f"{verdict}: {'; '.join(facts)}"
-    return Answer(Card(as_sentence(sentence)), is_trouble or bool(other))
+        text = ": ".join(filter(None, [_all_clear(evidence), "; ".join(facts)]))
+    begins_with_event_name = re.match(r"[a-z][\w.]*[._]\w+ events?\b", text)
+    return sentence(f"the {text}" if begins_with_event_name else text), is_trouble or bool(other)
+
+
+def _all_clear(evidence: Evidence) -> str:
+    """Return the words for a search without incidents; none if any section has a finding."""
+    run, found = evidence.recording, evidence.search.found
+    if "traces" not in found.examined:
+        return "too few requests to find a change"
+    if len(found.other_changes) or len(found.clues) or changes.headlines(evidence):
+        return ""
+    if busy_workers(run) or not all(verdict.met for verdict in objectives(run)):
+        return ""
+    if found.unexamined or not found.has_outcomes or changes.has_correlation(evidence):
+        return "no period stands out"
+    return "nothing unusual"
+
+
+def _without_requests(evidence: Evidence) -> str:
+    """Return what metrics or logs show in which the search has found no incident."""
+    found = evidence.search.found
+    if not (sources := {*found.examined, *found.unexamined}):
+        return "no request ended in this recording"
+    has = f"this recording has {' and '.join(sorted(sources))} but no requests"
+    if SAMPLE in evidence.recording.counts:
+        return f"{has}; {course_of_metrics(evidence.recording)}"
+    if len(found.other_changes) or changes.headlines(evidence):
+        return has
+    return f"{has}; {'no period stands out' if found.examined else 'there is too little to search'}"
+
+
+def _rises(evidence: Evidence) -> list[str]:
+    """Return clauses such as "latency rose steadily from about 40 ms to 60 ms"."""
+    return [
+        f"{subject} rose{' steadily' * drift.is_steady} "
+        f"from about {duration_text(drift.first)} to {duration_text(drift.last)}"
+        for subject, drift in evidence.search.rises.items()
+    ]
 
 
 def _failed_checks(evidence: Evidence) -> list[str]:
@@ -144,10 +171,10 @@ def _failed_checks(evidence: Evidence) -> list[str]:
 
 def _change(evidence: Evidence) -> str:
     """Return what changed, for which requests, and why."""
-    found = evidence.found
+    found = evidence.search.found
     parts = [found.sentences[0].removesuffix("."), *_affected(found)]
     if _is_only_a_rise(evidence):
-        parts[0] = rise(evidence)[0].capitalize()
+        parts[0] = _rises(evidence)[0].capitalize()
     if found.before.errors > USUAL_FAILURES and (route := failing_route(evidence)):
         parts.append(f"in the whole recording, {route}")
     is_strong = found.evidence == "strong"
@@ -176,19 +203,23 @@ def _cause(found: Investigation) -> list[str]:
 
 def _is_only_a_rise(evidence: Evidence) -> bool:
     """Return whether the worst period is merely the end of a steady rise."""
-    found = evidence.found
+    found = evidence.search.found
     is_of_requests = len(found.periods) > 0 and found.backlog is None
-    return is_of_requests and found.start not in evidence.periods["start"]
+    return is_of_requests and found.start not in evidence.search.periods["start"]
 
 
 def _trouble_at_other_times(evidence: Evidence) -> list[str]:
     """Return what was wrong with requests outside the worst period."""
-    found = evidence.found
-    has_passed = (found.start, found.end) in evidence.passing_periods if evidence.drift else False
-    is_steady = evidence.drift is not None and evidence.drift.is_steady
+    found = evidence.search.found
+    has_passed = (
+        (found.start, found.end) in evidence.search.passing_periods
+        if evidence.search.drift
+        else False
+    )
+    is_steady = evidence.search.drift is not None and evidence.search.drift.is_steady
     is_separate = has_passed or is_steady  # or else the rise is the period itself
-    texts = rise(evidence) if is_separate and not _is_only_a_rise(evidence) else []
-    others = evidence.incidents.filter(pl.col("start") != found.start, ~pl.col("is_spike"))
+    texts = _rises(evidence) if is_separate and not _is_only_a_rise(evidence) else []
+    others = evidence.search.incidents.filter(pl.col("start") != found.start, ~pl.col("is_spike"))
     if found.recurrence:
         texts.append(f"this {found.recurrence}")
         others = others.filter(pl.col("finding") != found.incidents["finding"][0])
@@ -216,7 +247,7 @@ def _affected(found: Investigation) -> list[str]:
 
 def _causes(evidence: Evidence) -> list[Line]:
     """Return the evidence for the cause, the next best candidate, and the other incidents."""
-    found = evidence.found
+    found = evidence.search.found
     if found.start is None:
         return []
     lines = [("Evidence", "No service stands out enough to be named.")]
@@ -233,7 +264,9 @@ def _causes(evidence: Evidence) -> list[Line]:
         if found.runner_up is not None:
             lines.append(("Next clue", f"{found.reason_for(found.runner_up)}."))
     others = []
-    for each in evidence.incidents.filter(pl.col("start") != found.start).iter_rows(named=True):
+    for each in evidence.search.incidents.filter(pl.col("start") != found.start).iter_rows(
+        named=True
+    ):
         cause = describe_cause(each)
         note = f" ({cause})" if cause.startswith("probably") else ""
         others.append(found.clock.period(each["start"], each["end"]) + note)
@@ -242,7 +275,7 @@ def _causes(evidence: Evidence) -> list[Line]:
 
 def _errors_and_recovery(evidence: Evidence) -> list[Line]:
     """Return the errors of the changed period, and whether it lasts to the end."""
-    found, rows, lines = evidence.found, evidence.requests, []
+    found, rows, lines = evidence.search.found, evidence.requests, []
     if found.start is None or found.end is None:
         return []
     if found.during.errors > USUAL_FAILURES:
@@ -254,10 +287,15 @@ def _errors_and_recovery(evidence: Evidence) -> list[Line]:
 
 def _slow_in_period(evidence: Evidence) -> list[Line]:
     """Describe a slow request of the worst period, if the slowest of all lies outside it."""
-    found = evidence.found
+    found = evidence.search.found
     if found.start is None or found.end is None:
         return []
-    inside = slowest_within(evidence, found.start, found.end)
+    under_way = (
+        each
+        for each in evidence.examples
+        if found.start <= each.request["time"] and each.request["start"] <= found.end
+    )
+    inside = next(under_way, None)
     if inside is None or inside is evidence.examples[0]:
         return []
     return described(inside, "A slow one in the period", found.clock)

@@ -8,7 +8,9 @@ from typing import TYPE_CHECKING, Final, Literal, NamedTuple, TypeAlias
 import numpy as np
 
 from foundation_lab.analytics.objectives.judge import NOTABLE_SHARE
-from foundation_lab.analytics.run_tables.usage import may_end_with_backlog
+from foundation_lab.analytics.run_tables.measures import summaries
+from foundation_lab.analytics.run_tables.services.limits import Queue
+from foundation_lab.analytics.run_tables.usage import may_end_with_backlog, service_usage
 from foundation_lab.analytics.streams.backlog import (
     ends_with_backlog,
     is_backlog_in_queue,
@@ -28,6 +30,7 @@ from foundation_lab.recording.work.kinds import (
     REQUESTS,
     SESSIONS,
     Kind,
+    main_work,
     work_of,
 )
 from foundation_lab.recording.work.rows import unread_queues
@@ -36,7 +39,6 @@ from foundation_lab.reporting.findings.requests import USUAL_FAILURES
 if TYPE_CHECKING:
     from collections.abc import Container, Iterator
 
-    from foundation_lab.analytics.run_tables.summary import Summary
     from foundation_lab.analytics.streams.streams import Stream
     from foundation_lab.recording.recording import Recording
     from foundation_lab.recording.work.kinds import Work
@@ -78,7 +80,7 @@ class Problem(NamedTuple):
     scope: Scope = "run"
 
 
-def problems_of(evidence: Evidence, summary: Summary) -> list[Problem]:
+def problems_of(evidence: Evidence) -> list[Problem]:
     """Return the problems in a run, most severe symptom first."""
     timed = timed_work(evidence)
     found = [problem for work in timed for problem in _stalls(work)]
@@ -94,7 +96,7 @@ def problems_of(evidence: Evidence, summary: Summary) -> list[Problem]:
         return found
     # Unread dead letters have failed, and wait for nothing.
     left_out = {*unread_queues(evidence.recording), *batch_queues(evidence.recording)}
-    return [*found, *_backlog(summary, left_out)]
+    return [*found, *_backlog(evidence.recording, left_out)]
 
 
 def batch_queues(run: Recording) -> set[str]:
@@ -136,7 +138,7 @@ def _stalls(work: Work) -> list[Problem]:
 
 def _losses(evidence: Evidence) -> Iterator[Problem]:
     """Yield the stuck and the failed work that no row of the fault table accounts for."""
-    main = evidence.main_work
+    main = main_work(evidence.recording)
     # Other work, such as a span within a request, may fail without harm to any user.
     can_fail = {REQUESTS.name, main and main.kind.name} - _DESCRIBED_ELSEWHERE
     can_fail.update(outermost_work(evidence.recording))
@@ -225,11 +227,11 @@ def _backlogs_of_rerun(evidence: Evidence) -> Iterator[Problem]:
             yield Problem("backlog", kinds[name], None, waiting, len(work), scope="rerun")
 
 
-def _backlog(summary: Summary, left_out: Container[str]) -> list[Problem]:
+def _backlog(run: Recording, left_out: Container[str]) -> list[Problem]:
     """Return the service with the most work still waiting at the end, if that is a backlog."""
     crowded = [
         Problem("backlog", _CALLS, usage.resource, usage.still_waiting, usage.requests)
-        for usage in summary.usage
+        for usage in service_usage(run)
         if usage.resource not in left_out
         and usage.still_waiting
         and is_backlog_in_queue(usage.still_waiting, usage.requests)
@@ -237,7 +239,7 @@ def _backlog(summary: Summary, left_out: Container[str]) -> list[Problem]:
     if not crowded:
         return []
     worst = max(crowded, key=lambda problem: problem.affected)
-    for queue in summary.queues:
+    for queue in summaries(run, Queue):
         if queue.name == worst.group:
             # A message that is delivered again has waited twice, but is one message.
             total = max(queue.published, worst.affected) if queue.redelivered else worst.total

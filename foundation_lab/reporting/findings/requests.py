@@ -14,8 +14,7 @@ from foundation_lab.recording.texts.redaction import shown_errors
 from foundation_lab.recording.traces.attributes import with_routes
 from foundation_lab.recording.traces.failures import with_root_errors
 from foundation_lab.recording.work.kinds import REQUESTS
-from foundation_lab.reporting.findings.wording import Line, drift_text, listed
-from foundation_lab.reporting.phrases import when
+from foundation_lab.reporting.findings.wording import Line, listed
 from foundation_lab.units.formatting import duration_text, joined, share_text
 
 if TYPE_CHECKING:
@@ -72,7 +71,7 @@ def overall(evidence: Evidence, kind: Kind, rows: pl.DataFrame) -> str:
 def _failures(evidence: Evidence, kind: Kind, rows: pl.DataFrame) -> str:
     """Return when some work failed, and by which error."""
     failed = rows.filter(FAILED)
-    text = when(failed["time"], evidence.recording.clock)
+    text = evidence.recording.clock.when(failed["time"].to_list())
     errors = _errors_of(evidence, kind, failed).fill_null(failed["outcome"])
     error = errors.mode().sort()[0]
     return text if error == "error" else f"{text}, most often with {error}"
@@ -98,12 +97,6 @@ def errors(evidence: Evidence, rows: pl.DataFrame) -> list[Line]:
     return [("Errors", f"{listed([f'{name} ({count:,})' for name, count in counts], ', ')}.")]
 
 
-def rise(evidence: Evidence) -> list[str]:
-    """Return clauses on the latency of imported requests, if it rose over time."""
-    drifts = evidence.hidden_drifts or {"latency": evidence.drift}
-    return [f"{name} {drift_text(each)}" for name, each in drifts.items() if each and each.rises]
-
-
 def failing_route(evidence: Evidence) -> str | None:
     """Describe the route that has most of the failures, if it fails far more than others."""
     if evidence.weight > 1 or not evidence.requests["operation"].count():
@@ -122,16 +115,6 @@ def failing_route(evidence: Evidence) -> str | None:
     part = "all" if failed == all_failures else f"{failed:,}"
     often = f"which failed in {share_text(failed / total)} of its requests"
     return f"{part} of the {all_failures:,} failures are of {route}, {often}"
-
-
-def slowest_within(evidence: Evidence, start: float, end: float) -> Example | None:
-    """Return the slowest of the examples that were under way in a period."""
-    inside = (
-        each
-        for each in evidence.examples
-        if start <= each.request["time"] and each.request["start"] <= end
-    )
-    return next(inside, None)
 
 
 def described(example: Example, heading: str, clock: Clock) -> list[Line]:

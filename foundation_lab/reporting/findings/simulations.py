@@ -1,8 +1,7 @@
-"""The key findings for a simulation: a headline, a table, and one line per further finding.
+"""The findings on a simulation or an application: a headline, and a line for each further one.
 
-A run with faults shows the fault table, and any other run shows the `lab.percentiles` table. A slow
-period or a trend may just be a cold cache or a batch job, so it is mentioned but not reported as a
-problem.
+A run with faults also has the fault table. A slow period or a trend may just be a cold cache or a
+batch job, so it is mentioned but not reported as a problem.
 """
 
 from __future__ import annotations
@@ -10,25 +9,26 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
-from foundation_lab.analytics.analyses import api
-from foundation_lab.analytics.analyses.slow_spans import slowdowns, span_lines
+from foundation_lab.analytics.analyses import slow_spans
 from foundation_lab.analytics.calls.agent_findings import ended_twice, unannounced
 from foundation_lab.analytics.calls.idle_agents import silence
 from foundation_lab.analytics.explore.journey_cautions import cautions_on_journeys
 from foundation_lab.analytics.objectives.judge import TOO_LONG
-from foundation_lab.analytics.run_tables import bottleneck
+from foundation_lab.analytics.run_tables import incidents, waiting
+from foundation_lab.analytics.run_tables.simpy_models import model_resources
+from foundation_lab.analytics.run_tables.usage import service_usage
+from foundation_lab.analytics.streams.account import requests_in
 from foundation_lab.analytics.streams.end_to_end import leading_streams
 from foundation_lab.analytics.streams.ledger import items_of
 from foundation_lab.documents.card import Card
-from foundation_lab.experiments.anomalies import anomalies as find_anomalies
 from foundation_lab.experiments.impact.table import fault_card, reaction_lines
 from foundation_lab.experiments.impact.wording import noun_of
 from foundation_lab.measures.measure import measure_stream
-from foundation_lab.prose import code, sentence, statement_of, statements_of
+from foundation_lab.prose import code, sentence
 from foundation_lab.recording.schema import COUNTEREXAMPLE
 from foundation_lab.recording.time_units import formatter_of
-from foundation_lab.recording.work.kinds import REQUESTS
-from foundation_lab.reporting.findings.components import lost_messages, other_trouble
+from foundation_lab.recording.work.kinds import REQUESTS, main_work
+from foundation_lab.reporting.findings import changes, components
 from foundation_lab.reporting.findings.problems import (
     Problem,
     batch_queues,
@@ -36,17 +36,18 @@ from foundation_lab.reporting.findings.problems import (
     problems_of,
 )
 from foundation_lab.reporting.findings.requests import described, errors
-from foundation_lab.reporting.findings.stalls import causes_of_stalls
 from foundation_lab.reporting.findings.wording import LISTED, Answer, Line
 from foundation_lab.units.formatting import count_text, duration_text, share_text
 
 if TYPE_CHECKING:
-    from foundation_lab.analytics.run_tables.summary import Summary
+    from foundation_lab.recording.recording import Recording
     from foundation_lab.reporting.findings.evidence import Evidence
     from foundation_lab.units.clock import Clock
 
+_MAJORITY: Final = 0.5
+
 _MOST_DEFECTS: Final = 2
-"""The number of defects that open the summary. The findings list the rest."""
+"""The number of defects that open the report. The rest are cautions."""
 
 _SYMPTOMS: Final = {
     "stalled": "{noun}s stalled at {time}",
@@ -63,33 +64,21 @@ _SCOPES: Final = {
 }
 
 
-def answer(evidence: Evidence, summary: Summary) -> Answer:
+def answer(evidence: Evidence) -> Answer:
     """Lead with a defect, a harmful fault or another problem, in this order."""
     run, faults = evidence.recording, evidence.faults
-    texts = [defect.text for defect in run.facts.defects[:_MOST_DEFECTS]]
-    defects = [line for text in texts for line in _apart_from_counterexample(text)]
-    defects += [] if summary.run.error is None else ["the run ended with an error"]
-    defects += ended_twice(run)
-    problems = problems_of(evidence, summary)
-    trouble = [*_lines(problems, run.clock), *causes_of_stalls(run, summary, problems)]
-    trouble += other_trouble(evidence, summary, kinds_in_fault_table(evidence))
-    remarks, on_spans = _patterns(evidence), span_lines(evidence)
-    remarks = [*on_spans, *remarks] if slowdowns(evidence) else [*remarks, *on_spans]
-    if _is_about_a_model(summary):
-        finding, has_backlog = bottleneck.finding(summary, batch_queues(run))
-        trouble += [finding] if has_backlog else []
-        remarks = [*([] if has_backlog else [finding]), *_unserved(evidence), *remarks]
+    defects, trouble, remarks = _defects(run), _trouble(evidence), _remarks(evidence)
+    if _is_about_a_model(evidence):
+        bottleneck, has_backlog = waiting.finding(run, batch_queues(run))
+        remarks = [*_unserved(evidence), *remarks]
+        if has_backlog:
+            trouble.append(bottleneck)
+        else:
+            remarks.insert(0, bottleneck)
+        if evidence.has_entities and leading_streams(run) and not faults.findings:
+            remarks.insert(0, evidence.percentiles.headline)
 
-    card = Card("")
-    if faults.findings:
-        card = _with_faults(evidence)
-    elif not _is_about_a_model(summary):
-        card = _without_faults(evidence)
-    elif evidence.has_entities:
-        card = evidence.analysis(api.percentiles)._card.without_advice()
-        remarks = [card.headline, *remarks] if leading_streams(run) else remarks
-    else:
-        card = Card("", cautions=list(cautions_on_journeys(run, ()))).without_advice()
+    card = _with_faults(evidence) if faults.findings else _without_faults(evidence)
     if faults.violations:
         lines = [card.headline, *defects, *trouble, *remarks]
     elif faults.harms:
@@ -98,51 +87,96 @@ def answer(evidence: Evidence, summary: Summary) -> Answer:
         lines = [*defects, *trouble, card.headline, *remarks]
     else:
         lines = [*defects, *trouble, *remarks] or [card.headline]
-    cautions = [caution for caution in card.cautions if caution not in {*texts, *defects}]
-    # An analysis may repeat a plausibility check, but without the advice.
-    checks = [each.note for each in run.facts._all_cautions]
-    stated = statements_of(checks)
-    cautions = [*checks, *(each for each in cautions if statement_of(each) not in stated)]
-    findings = [*lines[1:], *card.findings]
-    card = replace(card, headline=sentence(lines[0]), findings=findings, cautions=cautions)
+
+    stated = {defect.text for defect in run.facts.defects[:_MOST_DEFECTS]}
+    cautions = [
+        *(defect.text for defect in run.facts.defects),
+        *(check.note for check in run.facts._all_cautions),
+        *card.cautions,
+    ]
+    card = replace(
+        card,
+        headline=sentence(lines[0]),
+        findings=[*lines[1:], *card.findings, *unannounced(run)],
+        cautions=[caution for caution in cautions if caution not in {*stated, *defects}],
+    )
     return Answer(card, bool(defects or faults.harms or trouble))
 
 
-def _apart_from_counterexample(defect: str) -> list[str]:
-    statement, heading, events = defect.partition(COUNTEREXAMPLE)
-    return [statement, heading.lstrip() + events] if events else [statement]
-
-
-def reasons(evidence: Evidence, summary: Summary) -> list[Line]:
-    """Return further defects, the reactions to faults, the losses and the slowest request."""
-    lines = []
-    if further := evidence.recording.facts.defects[_MOST_DEFECTS:]:
-        lines.append(("Other defects", "\n".join(each.text for each in further)))
-    if reactions := reaction_lines(evidence.faults.findings, formatter_of(evidence.recording)):
+def reasons(evidence: Evidence) -> list[Line]:
+    """Return the reactions to faults, the losses, the slowest request and the bottleneck."""
+    run, lines = evidence.recording, []
+    if reactions := reaction_lines(evidence.faults.findings, formatter_of(run)):
         lines.append(("Reactions", "\n".join(map(sentence, reactions))))
-    if _is_about_a_model(summary):
-        run = evidence.recording
-        return [*lines, *bottleneck.evidence(summary, batch_queues(run))]
-    lines += errors(evidence, evidence.requests) if len(evidence.requests) else []
-    lines += lost_messages(evidence.recording)
-    for slowest in evidence.examples[:1]:
+    if _is_about_a_model(evidence):
+        return [*lines, *waiting.evidence(run, batch_queues(run))]
+    if len(evidence.requests):
+        lines += errors(evidence, evidence.requests)
+    lines += components.lost_messages(run)
+    if evidence.examples:
         # Drained requests count towards the percentiles, but their calls are not recorded.
-        drained = count_text(summary.requests.late, "slow request")
-        note = f" Excludes {drained} that finished after the run." if summary.requests.late else ""
-        found = described(slowest, "Slowest request", evidence.recording.clock)
-        lines += [(heading, text + note) for heading, text in found]
-    if narrowest := bottleneck.among_services(summary):
-        lines.append(("Bottleneck", f"{narrowest}."))
+        late = requests_in(run)[0].late
+        note = f" Excludes {count_text(late, 'slow request')} that finished after the run."
+        for heading, text in described(evidence.examples[0], "Slowest request", run.clock):
+            lines.append((heading, text + note if late else text))
+    if narrowest := waiting.among_services(run):
+        lines.append(("Queueing" if _has_headroom(run) else "Bottleneck", f"{narrowest}."))
     if evidence.weight > 1:
         share = f"one request in {evidence.weight:,}"
         lines.append(("Sample", f"Calls between services are estimated from {share}."))
     return lines
 
 
-def _is_about_a_model(summary: Summary) -> bool:
+def _defects(run: Recording) -> list[str]:
+    lines = []
+    for defect in run.facts.defects[:_MOST_DEFECTS]:
+        statement, heading, events = defect.text.partition(COUNTEREXAMPLE)
+        lines += [statement, heading.lstrip() + events] if events else [statement]
+    if run.facts.error is not None:
+        lines.append("the run ended with an error")
+    return [*lines, *ended_twice(run)]
+
+
+def _trouble(evidence: Evidence) -> list[str]:
+    run, problems = evidence.recording, problems_of(evidence)
+    stalled = {each.group for each in problems if each.symptom == "stalled"}
+    return [
+        *_lines(problems, run.clock),
+        *components.causes_of_stalls(run, stalled),
+        *components.other_trouble(evidence, kinds_in_fault_table(evidence)),
+    ]
+
+
+def _remarks(evidence: Evidence) -> list[str]:
+    """Return what is worth knowing, but need not be a problem."""
+    run = evidence.recording
+    remarks = slow_spans.on_slowdowns(run, evidence.slowdowns)
+    if not any(row.is_harmed for row in evidence.faults.rows):
+        remarks += changes.headlines(evidence)
+    if not evidence.slowdowns and slow_spans.has_inner_spans(run) and evidence.breakdown:
+        remarks += slow_spans.on_largest_stages(run, evidence.breakdown)
+    return remarks
+
+
+def _is_about_a_model(evidence: Evidence) -> bool:
     """Return whether to report on a SimPy model, because no service has requests."""
-    has_only_resources = bool(summary.model_resources) and not summary.requests.started
-    return summary.run.is_simpy_model or has_only_resources
+    run = evidence.recording
+    return evidence.is_simpy_model or bool(model_resources(run) and not requests_in(run)[0].started)
+
+
+def _has_headroom(run: Recording) -> bool:
+    """Return whether the bottleneck is mostly idle, and neither dominates latency nor loses work.
+
+    Utilisation alone would not do: a resource that bursts overwhelm is idle between them.
+    """
+    found = waiting.bottleneck_of(run)
+    usage = next((each for each in service_usage(run) if each.resource == found.resource), None)
+    if usage is None or usage.utilisation is None or found.share is None:
+        return False
+    # No capacity would prevent the rejections during an outage.
+    was_down = {each.name for each in incidents.services(run) if each.down_seconds}
+    loses_work = (usage.rejected or usage.withdrawn) and found.resource not in was_down
+    return max(usage.utilisation, found.share) < _MAJORITY and not loses_work
 
 
 def _with_faults(evidence: Evidence) -> Card:
@@ -156,28 +190,19 @@ def _with_faults(evidence: Evidence) -> Card:
 
 
 def _without_faults(evidence: Evidence) -> Card:
+    """Return the headline for a run in which nothing else stands out, and the cautions on it."""
+    run = evidence.recording
+    if _is_about_a_model(evidence):
+        if evidence.has_entities:
+            return Card("", cautions=evidence.percentiles._card.cautions)
+        return Card("", cautions=list(cautions_on_journeys(run, ())))
     if not evidence.has_latencies:
-        return Card(silence(evidence.recording) or _nothing_ended(evidence))
+        return Card(silence(run) or _nothing_ended(run))
     if _does_nothing(evidence):
         return Card("no request took any time or called a service; call services with `yield from`")
-    card = evidence.analysis(api.percentiles)._card.without_advice()
-    is_simulated = evidence.recording.facts.is_simulated
-    footer = [*card.footer, "no fault was injected"] if is_simulated else card.footer
-    return replace(card, footer=footer, findings=unannounced(evidence.recording))
-
-
-def _patterns(evidence: Evidence) -> list[str]:
-    """Return the headlines of the report's own findings on a slow period and on a drift."""
-    if any(row.is_harmed for row in evidence.faults.rows):
-        return []
-    if not (evidence.has_latencies or evidence.has_entities):
-        return []
-    anomalies, trends = evidence.analysis(find_anomalies), evidence.analysis(api.trends)
-    headlines = [anomalies.headline] if anomalies.outcome == "found" else []
-    # Both analyses find a step or an incident, which is stated only once.
-    if trends.outcome == "found" and (not headlines or trends.frame["shape"][0] == "gradual"):
-        headlines.insert(0, trends.headline)
-    return headlines
+    card = evidence.percentiles._card
+    footer = ["no fault was injected"] if run.facts.is_simulated else []
+    return Card(card.headline, footer=footer, cautions=card.cautions, details=card.details)
 
 
 def _unserved(evidence: Evidence) -> list[str]:
@@ -218,15 +243,15 @@ def _clause(problem: Problem, clock: Clock) -> str:
 
 def _does_nothing(evidence: Evidence) -> bool:
     """Return whether the requests ended immediately, as they do if ``yield`` is missing."""
-    main = evidence.main_work
+    main = main_work(evidence.recording)
     if main is None or main.kind != REQUESTS or items_of(main).elapsed.any():
         return False
     return set(evidence.sample.calls["kind"]) == {"client"}
 
 
-def _nothing_ended(evidence: Evidence) -> str:
+def _nothing_ended(run: Recording) -> str:
     """Return a clause that explains why there are no metrics."""
-    work = evidence.main_work
+    work = main_work(run)
     if work is None:
         return "this recording has no requests, messages, sessions or other timed work"
     if len(work.ended):  # the work of a SimPy model

@@ -49,7 +49,7 @@ def timeline(evidence: Evidence, clock: Clock, *, has_strip: bool = False) -> Vi
 
     The strip shows them on a time axis, where no chart does.
     """
-    incidents, others = evidence.incidents, evidence.found.other_changes
+    incidents, others = evidence.search.incidents, evidence.search.found.other_changes
     if incidents.is_empty() and others.is_empty():
         return None
     windows = Windows(evidence.recording._extent, clock)

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final
 
 import numpy as np
 
-from foundation_lab.analytics.run_tables.simpy_models import OWN_UNIT
+from foundation_lab.analytics.run_tables.simpy_models import OWN_UNIT, model_resources
 from foundation_lab.analytics.usage.reading import Usage
 from foundation_lab.charts.drawing.scales import Scale
 from foundation_lab.charts.svg.elements import safe, stretched
@@ -20,7 +20,6 @@ from foundation_lab.units.formatting import count_text, model_time_text, number_
 
 if TYPE_CHECKING:
     from foundation_lab.analytics.run_tables.simpy_models import ModelResource
-    from foundation_lab.analytics.run_tables.summary import Summary
     from foundation_lab.charts.drawing.scales import Numbers
     from foundation_lab.recording.recording import Recording
 
@@ -42,12 +41,12 @@ _TICKS: Final = 4
 _HEADINGS: Final = ("resource", "in use, or level", "waiting", "wait")
 
 
-def resources_of(recording: Recording, summary: Summary, most: int = MOST_RESOURCES) -> View | None:
+def resources_of(recording: Recording, most: int = MOST_RESOURCES) -> View | None:
     """Return a row for each resource; ``None`` if there is none, or no time has passed."""
-    run, shown = summary.run, summary.model_resources[:most]
-    if not shown or not run.begin < run.end < math.inf:
+    (begin, end), shown = recording.horizon, model_resources(recording)[:most]
+    if not shown or not begin < end < math.inf:
         return None
-    edges = np.linspace(run.begin, run.end, WINDOWS + 1)
+    edges = np.linspace(begin, end, WINDOWS + 1)
     usage = Usage.of(recording)
     history, places = usage.by_role
     numbers = {each.name: number for number, each in enumerate(usage.history.resources)}
@@ -58,8 +57,8 @@ def resources_of(recording: Recording, summary: Summary, most: int = MOST_RESOUR
         for name in ("mean_level", "mean_queue")
     )
     longest = max(math.ceil(max(queue.max() for queue in queues)), 1)
-    time, unit = Scale.between(run.begin, run.end), recording.clock._unit
-    warm_up = 0 if run.warm_up is None else time.share(run.warm_up)
+    time, unit = Scale.between(begin, end), recording.clock._unit
+    warm_up = 0 if recording.facts.warm_up is None else time.share(recording.facts.warm_up)
     band = stripe(0, warm_up, "warm-up") if warm_up > 0 else ""
 
     cells = [f"<small>{heading}</small>" for heading in _HEADINGS]
@@ -75,13 +74,13 @@ def resources_of(recording: Recording, summary: Summary, most: int = MOST_RESOUR
             _panel(band, area(queue / longest, "wait", _HEIGHTS), "nothing waited"),
             _wait_text(resource, in_model_time=unit is None),
         ]
-    ticks = ticks_in(unit, run.begin, run.end, _TICKS) if unit else time.ticks(_TICKS)
+    ticks = ticks_in(unit, begin, end, _TICKS) if unit else time.ticks(_TICKS)
     axis = x_axis(tick for tick in ticks if tick.share < 1)  # the next axis follows
     grid = "grid-template-columns:fit-content(22%) 1fr 1fr fit-content(24%);margin-top:0"
     notes = [OWN_UNIT] * (unit is None) + [f"All queues have the scale 0 to {longest:,}."]
     if band:
         notes.append("Statistics exclude the shaded warm-up.")
-    if hidden := len(summary.model_resources) - len(shown):
+    if hidden := len(model_resources(recording)) - len(shown):
         notes.append(f"Not shown: {count_text(hidden, 'resource')} with shorter queues.")
     body = (
         f'<div class="variants" style="{grid}">{"".join(cells)}<span></span>{axis}{axis}</div>'

@@ -7,8 +7,8 @@ import pytest
 import foundation_lab as fl
 from foundation_lab import Backend, Retry, Server, Simulation, Timeout, analytics, lab
 from foundation_lab.reporting import charts
-from foundation_lab.reporting.report import render
 from foundation_lab.services import pipeline
+from tests.reporting.pages import render
 
 
 def recorded(**options):

@@ -13,10 +13,10 @@ from foundation_lab.analytics.usage.actors import Requesters
 from foundation_lab.analytics.usage.bottleneck import find_bottleneck, unknown_use
 from foundation_lab.analytics.usage.statistics import figures_of
 from foundation_lab.analytics.usage.time_in_system import TimeInSystem
-from foundation_lab.reporting.report import render
 from foundation_lab.workloads.request import request
 from tests.analytics.usage.by_hand import history_of, refusal, visit, waiting
 from tests.analytics.usage.stations import HOLDERS, holder, random_jobs, served
+from tests.reporting.pages import render
 
 JOBS = 500
 

@@ -10,8 +10,8 @@ from foundation_lab import analytics
 from foundation_lab.analytics.run_tables.bottleneck import among_services, finding
 from foundation_lab.analytics.usage.reading import Usage
 from foundation_lab.reporting import summarise
-from foundation_lab.reporting.report import render
 from tests.analytics.usage.plant import Plant
+from tests.reporting.pages import render
 
 
 @pytest.mark.parametrize("room", [5, 1000])

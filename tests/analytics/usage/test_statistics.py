@@ -13,9 +13,9 @@ from foundation_lab.analytics.usage.totals import rows_of_totals
 from foundation_lab.errors import BackendError
 from foundation_lab.recording.recording import Recording
 from foundation_lab.reporting import charts, summarise
-from foundation_lab.reporting.report import render
 from tests.analytics.usage.by_hand import history_of, refusal, visit
 from tests.analytics.usage.stations import HOLDERS, KINDS, random_jobs, served, station
+from tests.reporting.pages import render
 
 MAIN = ("utilisation", "mean_queue", "max_queue", "still_waiting", "mean_wait")
 

@@ -5,7 +5,6 @@ import simpy
 
 from foundation_lab import Queue, Simulation, Workload, lab, poisson
 from foundation_lab.experiments.cautions import run_length
-from foundation_lab.reporting import summarise
 from foundation_lab.reporting.findings.evidence import Evidence
 from foundation_lab.reporting.findings.opening import answer
 
@@ -52,7 +51,7 @@ def with_store(size=1000):
 @pytest.mark.parametrize("model", [with_queue, with_store])
 def test_run_reports_trouble_only_if_the_batches_fall_behind(model, size, falls_behind):
     run = lab.run(model, until=99, overrides={"size": size})
-    _, is_trouble, *_ = answer(Evidence(run), summarise(run))
+    _, is_trouble, *_ = answer(Evidence(run))
     assert is_trouble == falls_behind
 
 

@@ -6,9 +6,9 @@ from itertools import accumulate
 
 import numpy as np
 import pytest
+from foundation_lab.charts.svg.paths import Paths
 
 from foundation_lab.analytics.streams.account import idle
-from foundation_lab.charts.svg.paths import Paths
 from foundation_lab.experiments.comparison.grid import grid_of
 from foundation_lab.experiments.outcome import Outcome
 from foundation_lab.experiments.results import Results, Runs

@@ -11,8 +11,8 @@ import pytest
 from foundation_lab import analytics, formats, lab
 from foundation_lab.formats.agents.conventions import part_of
 from foundation_lab.formats.large import importing, slices
-from foundation_lab.reporting.report import render
 from foundation_lab.reporting.sequence_diagram import mermaid
+from tests.reporting.pages import render
 
 pytestmark = pytest.mark.filterwarnings("ignore:.*whole seconds")
 

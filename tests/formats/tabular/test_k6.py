@@ -6,7 +6,6 @@ import polars as pl
 import pytest
 
 from foundation_lab import Recording, formats, lab
-from foundation_lab.reporting import summarise
 from foundation_lab.reporting.findings.evidence import Evidence
 from foundation_lab.reporting.findings.opening import answer
 
@@ -131,4 +130,4 @@ def test_calls_of_grpc_have_its_codes(read):
 @pytest.mark.parametrize("failures", [0, 4])
 def test_report_opens_with_the_failed_checks(read, failures):
     recording = read(checked(failures))
-    assert answer(Evidence(recording), summarise(recording)).is_trouble is bool(failures)
+    assert answer(Evidence(recording)).is_trouble is bool(failures)

@@ -12,8 +12,8 @@ from functools import cache
 import pytest
 
 from foundation_lab import lab, telemetry
-from foundation_lab.analytics.analyses.slow_spans import slowdowns, span_lines
 from foundation_lab.reporting.findings.evidence import Evidence
+from foundation_lab.reporting.findings.opening import answer
 from tests.lab.application.traced import call, recorded
 
 
@@ -75,7 +75,7 @@ def test_slow_span_is_not_explained_by_its_callers():
 
 @pytest.mark.parametrize(("fault", "inner"), CAUSES.items())
 def test_slow_period_is_traced_to_the_inner_span(fault, inner):
-    (found,) = slowdowns(Evidence(site(fault)))
+    (found,) = Evidence(site(fault)).slowdowns
     assert (found.inner, found.outer) == (inner, "page")
     assert found.start == pytest.approx(100, abs=2)
     assert found.baseline == pytest.approx(0.7, abs=0.03)
@@ -93,17 +93,21 @@ def test_span_with_a_service_field_is_traced_by_its_own_name():
 
     run = recorded(main)
     assert lab.correlations(run).frame["stream", "related"].row(0) == ("web", "db")
-    assert [found.inner for found in slowdowns(Evidence(run))] == [("db",)]
+    assert [found.inner for found in Evidence(run).slowdowns] == [("db",)]
     assert lab.breakdown(run, stream="page").frame["stage"].to_list() == ["render", "db"]
 
 
 def named_spans(evidence):
-    return list(dict.fromkeys(re.findall(r"`(\w+)`", span_lines(evidence)[0])))
+    return list(
+        dict.fromkeys(
+            re.findall(r"`(\w+)`", answer(evidence).card.headline)
+        )
+    )
 
 
 def test_steady_application_names_its_largest_stage():
     evidence = Evidence(site(None))
-    assert not slowdowns(evidence)
+    assert not evidence.slowdowns
     assert named_spans(evidence) == ["page", "render"]
 
 
@@ -146,7 +150,7 @@ def test_span_is_not_blamed_for_being_moved_onto_the_critical_path():
     run = recorded(main)
     found = lab.correlations(run, stream="trip").frame.filter(related_metric="self_time")
     assert found["related"].to_list() == ["rates"]
-    assert [found.inner for found in slowdowns(Evidence(run))] == [("rates",)]
+    assert [found.inner for found in Evidence(run).slowdowns] == [("rates",)]
 
 
 def test_largest_inner_span_is_named_beside_the_callers_own_time():

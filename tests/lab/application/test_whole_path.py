@@ -12,7 +12,6 @@ from starlette.responses import Response
 from starlette.routing import Route
 
 from foundation_lab import Simulation, lab, telemetry, testing
-from foundation_lab.analytics.run_tables.summary import summarise
 from foundation_lab.errors import InvalidRecording
 from foundation_lab.recording.texts.redaction import is_shown
 from foundation_lab.reporting.findings.evidence import Evidence
@@ -104,7 +103,7 @@ def test_every_outermost_span_is_judged(wall, tmp_path):
                     payment.set(outcome="ok" if number % 10 != 1 else "error")
     (run,) = runs
     evidence = Evidence(run)
-    problems = problems_of(evidence, summarise(run))
+    problems = problems_of(evidence)
     assert [(each.symptom, each.kind.name, each.affected) for each in problems] == [
         ("failed", "shop.pay", 20)
     ]

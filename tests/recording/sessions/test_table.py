@@ -9,9 +9,9 @@ from foundation_lab import Simulation
 from foundation_lab.agents import Coordinator
 from foundation_lab.recording.recording import Recording
 from foundation_lab.reporting import summarise
-from foundation_lab.reporting.report import render
 from foundation_lab.telemetry.events import coordination
 from tests.recording.sessions import teams
+from tests.reporting.pages import render
 
 RELEASED = sorted(Path(__file__).parents[2].glob("released/*/recordings.tar.xz"))
 

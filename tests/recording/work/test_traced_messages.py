@@ -7,7 +7,6 @@ import pytest
 from foundation_lab import formats
 from foundation_lab.recording.calls import finished_requests
 from foundation_lab.recording.work.kinds import work_named
-from foundation_lab.reporting import summarise
 from foundation_lab.reporting.findings.evidence import Evidence
 from foundation_lab.reporting.findings.opening import answer
 from tests.formats.samples import TRACE, of_service, parent, span, write_lines
@@ -89,10 +88,7 @@ def test_work_on_messages_is_no_request_unless_there_is_nothing_else(read, trace
 
 def test_answer_has_the_messages_beside_the_requests(read):
     recording = read([sent(1), handled(3, 4)])
-    assert (
-        "of 1 message succeeded, with p50 3 s"
-        in answer(Evidence(recording), summarise(recording)).sentence
-    )
+    assert "of 1 message succeeded, with p50 3 s" in answer(Evidence(recording)).card.headline
 
 
 # -- Handlers below a span that only receives ------------------------------------------------------

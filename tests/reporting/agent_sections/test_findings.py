@@ -3,13 +3,13 @@
 from functools import partial
 
 import pytest
+from foundation_lab.reporting.agent_sections.models import failed_calls, token_tables
 
 from foundation_lab import Crash, inject
 from foundation_lab.agents import PeerSession
 from foundation_lab.analytics.calls.agent_findings import key_figures, reasons, trouble
 from foundation_lab.analytics.calls.idle_agents import stalls
 from foundation_lab.reporting import summarise
-from foundation_lab.reporting.agent_sections.models import failed_calls, token_tables
 from foundation_lab.telemetry import events as e
 from tests.recording.sessions.teams import team
 from tests.reporting.worlds import play

@@ -4,16 +4,15 @@ import re
 from html import unescape
 
 import pytest
+from foundation_lab.reporting.agent_sections.tables import for_agents
 
 from foundation_lab import Crash, Latency, Simulation, constant, inject, lab
 from foundation_lab.agents import Coordinator, MajorityVote, ModelError, ModelServer, Network
 from foundation_lab.reporting import charts, summarise, tables
-from foundation_lab.reporting.agent_sections.tables import for_agents
 from foundation_lab.reporting.findings.evidence import Evidence
 from foundation_lab.reporting.findings.opening import answer
-from foundation_lab.reporting.report import render
 from tests.recording.sessions import teams
-from tests.reporting.pages import read_table
+from tests.reporting.pages import read_table, render
 
 
 def words(page):
@@ -56,7 +55,7 @@ def test_votes_that_take_steadily_longer_are_named():
     vote = MajorityVote("buy?", ["yes"], ballot=ballot)
     Coordinator(sim, registry).repeat(teams.NAMES, vote, interval=5, timeout=2)
     sim.run(until=599)
-    found = answer(Evidence(sim.recording), summarise(sim.recording))
+    found = answer(Evidence(sim.recording))
     assert found.sentence == lab.trends(sim.recording).headline
 
 
@@ -88,7 +87,7 @@ def test_without_sessions_the_answer_names_lost_messages_crashes_and_failed_mode
     network.mailbox("bela")
     network.mailbox("ada", main=ask)
     sim.run(until=60)
-    card = answer(Evidence(sim.recording), summarise(sim.recording)).card
+    card = answer(Evidence(sim.recording)).card
     assert card.headline.startswith("Agents lost 1 of 1 message")
     assert card.findings == [
         "1 agent crashed and stayed down",

@@ -20,7 +20,6 @@ from foundation_lab.agents.protocols import (
     TwoPhaseCommit,
 )
 from foundation_lab.analytics.calls.agent_findings import trouble
-from foundation_lab.reporting import summarise
 from foundation_lab.reporting.findings.evidence import Evidence
 from foundation_lab.reporting.findings.opening import answer
 from foundation_lab.scenario.build import build as build_scenario
@@ -31,7 +30,7 @@ from tests.recording.sessions.teams import NAMES, team
 
 
 def opening(sim, *, is_trouble=True):
-    found = answer(Evidence(sim.recording), summarise(sim.recording))
+    found = answer(Evidence(sim.recording))
     assert found.is_trouble == is_trouble
     return " ".join([found.sentence, *found.card.findings])
 
@@ -167,7 +166,7 @@ def test_a_session_that_the_end_of_the_run_cuts_off_is_no_trouble():
     rules = Auction(lambda agent, item: 9, deadline=1)
     sim = begun_three_times(rules.offer, behaviour=rules.handle)
     sim.run(until=11.5)
-    assert trouble(sim.recording, summarise(sim.recording)) == []
+    assert trouble(sim.recording) == []
     assert opening(sim, is_trouble=False) == ("`auction` latency: p99 1 s, p50 1 s.")
 
 
@@ -228,7 +227,7 @@ def test_an_agent_that_stays_paused_is_named():
 def test_agents_that_keep_nobody_waiting_are_no_trouble(options):
     sim, _, _ = team(behaviour=lambda agent, message: None, **options)
     sim.run(until=9.02)
-    assert trouble(sim.recording, summarise(sim.recording)) == []
+    assert trouble(sim.recording) == []
 
 
 def test_messages_that_a_crash_dropped_are_not_called_waiting():

@@ -4,6 +4,7 @@ from functools import cache
 
 import pytest
 from bs4 import BeautifulSoup
+from foundation_lab.reporting.documents.findings import Incident, findings_of, is_restated
 
 from foundation_lab import (
     Backend,
@@ -17,7 +18,6 @@ from foundation_lab import (
     poisson,
 )
 from foundation_lab.reporting import summarise
-from foundation_lab.reporting.documents.findings import Incident, findings_of, is_restated
 from foundation_lab.reporting.findings.evidence import Evidence
 from foundation_lab.reporting.findings.opening import answer
 from tests.reporting.pages import sheets
@@ -41,7 +41,7 @@ def shop(*, outage=True, slow_period=False):
 def findings(run):
     """Return the findings of the body and of the appendix, by heading."""
     evidence, summary = Evidence(run), summarise(run)
-    parts = findings_of(evidence, summary, answer(evidence, summary).card)
+    parts = findings_of(evidence, summary, answer(evidence).card)
     return [dict([*part.lines, *part.cards]) for part in parts]
 
 

@@ -6,6 +6,7 @@ import numpy as np
 import polars as pl
 import pytest
 from bs4 import BeautifulSoup
+from foundation_lab.reporting.documents.patterns import patterns
 
 from foundation_lab import (
     Backend,
@@ -24,11 +25,9 @@ from foundation_lab import (
 from foundation_lab.agents import AgentRegistry, Coordinator, MajorityVote, Network
 from foundation_lab.analytics.analyses.trends.latency_drift import drift_of
 from foundation_lab.prose import plain
-from foundation_lab.reporting import summarise
-from foundation_lab.reporting.documents.patterns import patterns
 from foundation_lab.reporting.findings.evidence import Evidence
 from foundation_lab.reporting.findings.opening import answer
-from foundation_lab.reporting.report import render
+from tests.reporting.pages import render
 
 ANALYSES = (lab.percentiles, lab.trends, lab.correlations, lab.anomalies)
 
@@ -53,7 +52,7 @@ def column(card, heading):
 
 def findings(recording):
     evidence = Evidence(recording)
-    return answer(evidence, summarise(recording)), *lines(evidence, "Trend", "Correlations")
+    return answer(evidence), *lines(evidence, "Trend", "Correlations")
 
 
 def of_rows(*frames):

@@ -5,7 +5,6 @@ import polars as pl
 import pytest
 
 from foundation_lab import formats
-from foundation_lab.reporting import summarise
 from foundation_lab.reporting.findings.evidence import Evidence
 from foundation_lab.reporting.findings.opening import answer
 
@@ -41,7 +40,7 @@ STEP = np.repeat([20, 45], 100) + NOISE
 def test_answer_says_which_level_changed(columns, expected):
     frame = pl.DataFrame({"time": 10 * np.arange(200), "other": 7 + NOISE} | columns)
     recording = formats.read_series(frame)
-    sentence = answer(Evidence(recording), summarise(recording)).sentence
+    sentence = answer(Evidence(recording)).card.headline
     assert sentence.startswith(f"This recording has metrics but no requests; {expected}")
     assert "ada" not in sentence
     assert "other" not in sentence

@@ -20,7 +20,7 @@ OUTAGE = (
 
 
 def sentence(recording):
-    return answer(Evidence(recording), summarise(recording)).sentence
+    return answer(Evidence(recording)).card.headline
 
 
 @pytest.fixture(scope="module")
@@ -31,7 +31,7 @@ def summary():
 @pytest.fixture(scope="module")
 def investigated():
     known = Evidence(imported_incident())
-    assert known.found.service == "db"
+    assert known.search.found.service == "db"
     return known
 
 
@@ -42,7 +42,7 @@ def known(investigated):
 
 
 def test_answer_says_when_what_and_which_service(known, summary):
-    assert re.fullmatch(OUTAGE, answer(known, summary).sentence)
+    assert re.fullmatch(OUTAGE, answer(known).card.headline)
 
 
 @pytest.mark.parametrize("until", [240, 400])  # before and after the new replicas had usual times
@@ -61,28 +61,28 @@ def test_one_slow_replica_is_named_itself():
 
 def test_evidence_names_the_errors_and_says_if_there_was_no_recovery(known, summary):
     stuck = imported(lab.run("supervisor_gives_up", until=90))
-    over, lasting = dict(reasons(known, summary)), dict(reasons(Evidence(stuck), summarise(stuck)))
+    over, lasting = dict(reasons(known)), dict(reasons(Evidence(stuck)))
     assert re.fullmatch(r"CircuitOpen \(\d+\), \w+ \(\d+\)\.", over["Errors"])
     assert "Recovery" not in over
     assert lasting["Recovery"] == "The system did not recover before the end of the recording."
 
 
 def test_route_of_the_only_service_ends_the_answer_with_its_figures(known, summary):
-    only, affected = known.found.services.head(1), ("only route = a: latency ×3",)
-    known.found = replace(known.found, services=only, affected=affected)
-    assert answer(known, summary).sentence.endswith("; only route = a: latency ×3.")
+    only, affected = known.search.found.services.head(1), ("only route = a: latency ×3",)
+    known.search.found = replace(known.search.found, services=only, affected=affected)
+    assert answer(known).card.headline.endswith("; only route = a: latency ×3.")
 
 
 def test_only_service_has_no_runner_up(known, summary):
-    assert "Runner-up" in dict(reasons(known, summary))
-    known.found = replace(known.found, services=known.found.services.head(1))
-    assert "Runner-up" not in dict(reasons(known, summary))
+    assert "Runner-up" in dict(reasons(known))
+    known.search.found = replace(known.search.found, services=known.search.found.services.head(1))
+    assert "Runner-up" not in dict(reasons(known))
 
 
 def test_weak_evidence_names_no_service(known, summary):
-    known.found = replace(known.found, evidence="weak")
-    assert answer(known, summary).sentence.endswith("; the cause is unclear.")
-    assert dict(reasons(known, summary))["Evidence"] == "No service stands out enough to be named."
+    known.search.found = replace(known.search.found, evidence="weak")
+    assert answer(known).card.headline.endswith("; the cause is unclear.")
+    assert dict(reasons(known))["Evidence"] == "No service stands out enough to be named."
 
 
 @pytest.mark.parametrize(
@@ -94,9 +94,9 @@ def test_weak_evidence_names_no_service(known, summary):
 )
 def test_figures_of_a_route_stand_once(evidence, ending, clue, known, summary):
     affected = ("only route = a: b: latency ×3",)
-    known.found = replace(known.found, evidence=evidence, affected=affected)
-    assert answer(known, summary).sentence.endswith(ending)
-    assert ("latency ×3" in dict(reasons(known, summary)).get("Clues", "")) == clue
+    known.search.found = replace(known.search.found, evidence=evidence, affected=affected)
+    assert answer(known).card.headline.endswith(ending)
+    assert ("latency ×3" in dict(reasons(known)).get("Clues", "")) == clue
 
 
 @pytest.mark.parametrize(

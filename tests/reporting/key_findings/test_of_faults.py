@@ -17,15 +17,14 @@ from foundation_lab.recording.schema import Defect
 from foundation_lab.reporting import summarise
 from foundation_lab.reporting.findings.evidence import Evidence
 from foundation_lab.reporting.findings.opening import answer, reasons
-from foundation_lab.reporting.report import render
-from tests.reporting.pages import read_table, sheets
+from tests.reporting.pages import read_table, render, sheets
 
 RATE = 2
 WINDOW = {"start": 20, "duration": 10}
 
 
 def answer_on(run):
-    return answer(Evidence(run), summarise(run))
+    return answer(Evidence(run))
 
 
 def shop(*faults, seed=1, service_time=0.25, has_fallback=False):
@@ -131,7 +130,7 @@ def test_two_defects_open_the_answer_and_the_others_open_the_reasons():
         run.facts, defects=tuple(Defect("bug", each) for each in ("A.", "B.", "C."))
     )
     assert (answer_on(run).sentence, answer_on(run).card.findings) == ("A.", ["B."])
-    assert reasons(Evidence(run), summarise(run))[0] == ("Other defects", "C.")
+    assert reasons(Evidence(run))[0] == ("Other defects", "C.")
 
 
 def test_work_that_hangs_without_faults_is_not_blamed_on_them():
@@ -195,7 +194,7 @@ def test_the_reactions_to_several_episodes_have_their_times():
         return sim
 
     run = lab.run(retrying, until=20)
-    reactions = dict(reasons(Evidence(run), summarise(run)))["Reactions"]
+    reactions = dict(reasons(Evidence(run)))["Reactions"]
     assert "From 12 s, `again` made 18 retries" in reactions
     assert all("retrying()" in each._repr_html_() for each in (run, summarise(run)))
 

@@ -19,17 +19,17 @@ RISE = Drift(None, 0.04, 0.06, has_trend=True, is_steady=True)
 @pytest.fixture(scope="module")
 def told():
     """Return a function that gives the answer and the reasons for changed findings."""
-    usual, summary = Evidence(imported_incident()), summarise(imported_incident())
-    answer(usual, summary)
-    reasons(usual, summary)
+    usual, _summary = Evidence(imported_incident()), summarise(imported_incident())
+    answer(usual)
+    reasons(usual)
 
     def told(known=None, **changes):
         evidence = copy(usual)
-        evidence.found = replace(usual.found, **changes)
+        evidence.search.found = replace(usual.search.found, **changes)
         vars(evidence).update(known or {})
-        return answer(evidence, summary), dict(reasons(evidence, summary))
+        return answer(evidence), dict(reasons(evidence))
 
-    told.found, told.requests = usual.found, usual.requests
+    told.found, told.requests = usual.search.found, usual.requests
     return told
 
 

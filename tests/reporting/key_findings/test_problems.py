@@ -3,7 +3,6 @@
 import pytest
 
 from foundation_lab import Backend, Outage, Simulation, Window, Workload, constant_rate, inject, lab
-from foundation_lab.reporting import summarise
 from foundation_lab.reporting.findings.evidence import Evidence
 from foundation_lab.reporting.findings.problems import problems_of
 from foundation_lab.telemetry import events as e
@@ -11,7 +10,7 @@ from tests.reporting.worlds import play
 
 
 def problems_in(run):
-    return problems_of(Evidence(run), summarise(run))
+    return problems_of(Evidence(run))
 
 
 @pytest.mark.parametrize(

@@ -30,9 +30,8 @@ from foundation_lab.reporting.findings.components import other_trouble
 from foundation_lab.reporting.findings.evidence import Evidence
 from foundation_lab.reporting.findings.opening import answer, reasons
 from foundation_lab.reporting.findings.problems import problems_of
-from foundation_lab.reporting.report import render
 from foundation_lab.telemetry import events as e
-from tests.reporting.pages import read_table
+from tests.reporting.pages import read_table, render
 from tests.reporting.worlds import incident, play
 
 WINDOW = Window(start=20, duration=10)
@@ -40,11 +39,11 @@ OUTAGE = "db", Outage(), WINDOW
 
 
 def answer_on(recording):
-    return answer(Evidence(recording), summarise(recording))
+    return answer(Evidence(recording))
 
 
 def problems_in(run):
-    return problems_of(Evidence(run), summarise(run))
+    return problems_of(Evidence(run))
 
 
 def shop(*faults, **options):
@@ -79,7 +78,7 @@ def test_the_answer_is_what_impact_measures():
     found, impact = answer_on(incident()), lab.impact(incident())
     assert found.is_trouble
     assert (found.sentence, found.card.table) == (impact.headline, impact._card.table)
-    reactions = dict(reasons(Evidence(incident()), summarise(incident())))["Reactions"]
+    reactions = dict(reasons(Evidence(incident())))["Reactions"]
     assert "`payments_retry` made 26 retries (baseline 3)" in reactions
     assert reactions in str(impact)
 
@@ -240,11 +239,11 @@ def test_a_long_run_is_explained_without_computing_all_its_calls(monkeypatch):
     monkeypatch.setattr(report_data, "MOST_REPEATED_EVENTS", 0)
     long = Recording(incident()._parts, incident().facts)
     known = Evidence(long)
-    sentence = answer(known, summarise(long)).sentence
+    sentence = answer(known).card.headline
     assert "`db` outage (09:00:40–09:01:00 UTC)" in sentence
     assert re.search(
         r"made (\d\d) retries \(baseline \d\), of which \1 reached a server",
-        dict(reasons(known, summarise(long)))["Reactions"],
+        dict(reasons(known))["Reactions"],
     )
     assert known.examples[0].spent == slowest
     page = render(long, evidence=known)
@@ -283,15 +282,15 @@ def test_a_run_without_work_does_not_claim_that_it_was_repeated():
     sim = Simulation(seed=1)
     inject(sim, Backend(sim, "db", service_time=1), Outage(), when=WINDOW)
     sim.run(until=60)
-    known, summary = Evidence(sim.recording), summarise(sim.recording)
-    assert answer(known, summary).text == (
+    known, _summary = Evidence(sim.recording), summarise(sim.recording)
+    assert answer(known).text == (
         "The run has no work that the `db` outage (20–30 s) could affect."
     )
 
 
 def test_reasons_name_the_errors_and_one_slow_request():
     run = lab.run(shop(error_rate=0.5), until=3)
-    assert reasons(Evidence(run), summarise(run)) == [
+    assert reasons(Evidence(run)) == [
         ("Errors", "BackendError at db (4)."),
         ("Slowest request", "250 ms, ended at 0.75 s: 250 ms in db."),
     ]

@@ -10,7 +10,6 @@ import foundation_lab as fl
 from foundation_lab import analytics, lab
 from foundation_lab.agents import Network
 from foundation_lab.errors import UnknownName
-from foundation_lab.reporting import summarise
 from foundation_lab.reporting.findings.evidence import Evidence
 from foundation_lab.reporting.findings.opening import answer, reasons
 from tests.food_delivery import food_delivery
@@ -19,11 +18,11 @@ WINDOW = fl.Window(start=20, duration=10)
 
 
 def answer_on(run, **options):
-    return answer(Evidence(run, **options), summarise(run))
+    return answer(Evidence(run, **options))
 
 
 def findings_on(run):
-    return dict(reasons(Evidence(run), summarise(run)))
+    return dict(reasons(Evidence(run)))
 
 
 def test_the_cell_and_the_report_lead_with_the_fault_that_lost_orders():

@@ -11,14 +11,14 @@ from foundation_lab.investigation.request_totals import totals_of
 from foundation_lab.reporting import summarise
 from foundation_lab.reporting.findings.evidence import Evidence
 from foundation_lab.reporting.findings.opening import answer
-from foundation_lab.reporting.report import render
 from foundation_lab.reporting.views.latencies import explore
+from tests.reporting.pages import render
 
 
 def answer_to(lines, path):
     path.write_text("\n".join(lines) + "\n", encoding="utf-8")
     recording = formats.read(path)
-    return answer(Evidence(recording), summarise(recording))
+    return answer(Evidence(recording))
 
 
 @pytest.mark.parametrize(
@@ -94,7 +94,7 @@ def test_failures_are_a_lower_bound_if_one_file_has_no_outcomes(tmp_path):
     rows.write_csv(tmp_path / "a.csv")
     rows.with_columns(status=pl.Series([500, 200, 500])).write_csv(tmp_path / "b.csv")
     recording = formats.read(tmp_path / "a.csv", tmp_path / "b.csv")
-    assert "at least 2 failed" in answer(Evidence(recording), summarise(recording)).sentence
+    assert "at least 2 failed" in answer(Evidence(recording)).card.headline
 
 
 def test_totals_follow_an_incident_in_the_metrics(tmp_path):

@@ -80,8 +80,8 @@ def injected(faults, run: Events) -> list[Fault]:
 
 def findings_of(evidence: Evidence, summary) -> str:
     """Return the parts of a report that exist only as sentences."""
-    trouble = [f"{clause}." for clause in other_trouble(evidence, summary)]
-    findings = [text for heading, text in reasons(evidence, summary) if heading != "Reactions"]
+    trouble = [f"{clause}." for clause in other_trouble(evidence)]
+    findings = [text for heading, text in reasons(evidence) if heading != "Reactions"]
     return " ".join(plain(" ".join([*trouble, *findings])).split())
 
 
@@ -120,7 +120,7 @@ def _check_culprits(run: Run) -> None:
 
 
 def _check_problems(run: Run, evidence: Evidence, summary) -> None:
-    for problem in problems_of(evidence, summary):
+    for problem in problems_of(evidence):
         with checking(run, problem):
             if problem.kind.name in EVENTS:
                 check_problem(problem, evidence.faults.rows, run.events, run.case.healthy.events)

@@ -18,7 +18,7 @@ def test_terminal_displays_the_periods_of_the_frame(family, number, tmp_path):
     if run.periods["start"].n_unique() <= 1:
         pytest.skip("no fault divides this run")
     summary = summarise(run)
-    card = answer(Evidence(run), summary).card
+    card = answer(Evidence(run)).card
     sections = run_tables.tables_of_recording(run, summary, card)
     (printed,) = (section.table for section in sections if "period" in section.table.headings)
     assert_shows([printed.headings, *printed.rows[:20]], metrics_of_periods(run)[:20])

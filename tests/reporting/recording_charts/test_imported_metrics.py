@@ -10,7 +10,7 @@ from foundation_lab.reporting.recording_charts.imported_metrics import (
     MOST_METRICS,
     imported_metrics,
 )
-from foundation_lab.reporting.report import render
+from tests.reporting.pages import render
 
 
 def recording(columns):

@@ -4,8 +4,8 @@ import pytest
 from foundation_lab import Simulation
 from foundation_lab.recording.recording import Recording
 from foundation_lab.reporting import charts
-from foundation_lab.reporting.report import render
 from foundation_lab.telemetry.metrics import Counter, Gauge, Histogram, Metric
+from tests.reporting.pages import render
 from tests.telemetry.metrics.models import LAST, LATENCY, RECENT, REQUESTS, shop
 
 

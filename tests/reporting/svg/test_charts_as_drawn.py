@@ -12,8 +12,8 @@ from foundation_lab.charts.plotly.figure import as_figure
 from foundation_lab.reporting import charts
 from foundation_lab.reporting.recording_charts import line_charts, timelines
 from foundation_lab.reporting.recording_charts.in_report import CHARTS
-from foundation_lab.reporting.report import render
 from tests.reporting.drawn import InReport, Picture, assert_near, box
+from tests.reporting.pages import render
 from tests.reporting.svg.recorded import RECORDING
 from tests.reporting.worlds import checkout_under_outage
 

@@ -4,13 +4,12 @@ import polars as pl
 import pytest
 
 from foundation_lab import Simulation
-from foundation_lab.reporting import summarise
 from foundation_lab.reporting.findings import evidence
 from foundation_lab.reporting.findings.evidence import Evidence
 from foundation_lab.reporting.findings.opening import answer, reasons
-from foundation_lab.reporting.report import render
 from foundation_lab.telemetry import events as e
 from tests.analytics import kinds
+from tests.reporting.pages import render
 from tests.reporting.worlds import play
 
 
@@ -24,7 +23,7 @@ from tests.reporting.worlds import play
 )
 def test_usual_times_lie_outside_all_periods_and_their_edges(periods, usual):
     known = Evidence(play([], until=10))
-    known.passing_periods = periods
+    known.search.passing_periods = periods
     work = pl.DataFrame({"time": range(10), "outcome": "ok", "duration": 0.1})
     assert known.at_usual_times(work)["time"].to_list() == usual
 
@@ -52,10 +51,10 @@ def test_report_names_even_the_mildest_sample(monkeypatch, least, weight):
         monkeypatch.setattr(evidence, name, value)
     known = Evidence(sim.recording)
     assert known.weight == weight
-    assert ("Sample" in dict(reasons(known, summarise(sim.recording)))) == (weight == 2)
+    assert ("Sample" in dict(reasons(known))) == (weight == 2)
     assert ("Estimated from one request in 2." in render(sim.recording)) == (weight == 2)
 
 
 def test_fault_in_a_run_without_work_is_no_trouble():
     run = play([(1, e.fault.Injected("db", "f1", "outage", {}))], until=2)
-    assert not answer(Evidence(run), summarise(run)).is_trouble
+    assert not answer(Evidence(run)).is_trouble

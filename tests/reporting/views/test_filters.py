@@ -9,10 +9,9 @@ import pytest
 
 from foundation_lab import Backend, Simulation, analytics, formats
 from foundation_lab.reporting import views
-from foundation_lab.reporting.report import render
 from foundation_lab.reporting.views import filters
 from foundation_lab.reporting.views.filters import filters_of
-from tests.reporting.pages import Page
+from tests.reporting.pages import Page, render
 from tests.reporting.views.reading import parsed
 from tests.reporting.views.recordings import ODD, shop
 

@@ -6,10 +6,10 @@ from bs4 import BeautifulSoup
 
 from foundation_lab import formats, lab
 from foundation_lab.reporting import views
-from foundation_lab.reporting.report import render
 from foundation_lab.reporting.views import services
 from foundation_lab.units.formatting import duration_text, share_text
 from tests.investigation.days import DAY, HOUR, slower, traffic, troubled_day
+from tests.reporting.pages import render
 from tests.reporting.views.reading import parsed
 from tests.reporting.worlds import imported_incident, incident
 

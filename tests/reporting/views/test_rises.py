@@ -20,9 +20,9 @@ def is_incident(median=2.0, tail=1.0, failures=0, rise=RISE):
     evidence.requests = pl.DataFrame(
         {"time": range(2000), "duration": durations, "outcome": outcomes}
     )
-    evidence.found = SimpleNamespace(periods=pl.DataFrame({"start": [1000], "end": [1999]}))
-    evidence.drift = rise
-    return bool(evidence.unusual_spans)
+    evidence.search.found = SimpleNamespace(periods=pl.DataFrame({"start": [1000], "end": [1999]}))
+    evidence.search.drift = rise
+    return bool(evidence.incidents)
 
 
 def test_rise_explains_a_median_of_up_to_one_and_a_half_times_its_line():

@@ -11,8 +11,8 @@ import foundation_lab as fl
 from foundation_lab import lab
 from foundation_lab.agents import AgentRegistry, Coordinator, MajorityVote, Network
 from foundation_lab.errors import UnknownName
-from foundation_lab.reporting.report import render
 from tests.recording.work.journeys.models import consumed, fail_after, requesting
+from tests.reporting.pages import render
 
 
 def slowest(sim, until=100):

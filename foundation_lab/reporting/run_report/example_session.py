@@ -9,8 +9,8 @@ import msgspec
 
 from foundation_lab.analytics.calls.session_causes import Explanation
 from foundation_lab.analytics.calls.session_example import example_session, role_of
+from foundation_lab.charts.drawing.chart import Chart
 from foundation_lab.charts.plotly.reading import from_plotly
-from foundation_lab.charts.svg.page import picture
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.sessions.labels import noun_for
 from foundation_lab.recording.texts.secrets import without_secrets
@@ -31,10 +31,10 @@ _ABOVE_NAMES: Final = 16
 
 
 class Example(NamedTuple):
-    """The heading of the diagram, its HTML, and the sentences that explain it."""
+    """The heading of the diagram, the diagram, and the sentences that explain it."""
 
     title: str
-    html: str
+    chart: Chart
     text: str
 
 
@@ -57,7 +57,7 @@ def example_of(recording: Recording) -> Example | None:
         call = f"charts.sequence_diagram(recording, request={session['session_id']!r})"
         text += f" Showing {shown:,} of its {total:,} messages; use {call} to see the rest."
     which = role_of(recording, found).lower()
-    return Example(f"Messages of {which} {noun}", f'<div class="part">{picture(chart)}</div>', text)
+    return Example(f"Messages of {which} {noun}", chart, text)
 
 
 def _rows(recording: Recording, found: Explanation) -> list[Row]:

@@ -1,0 +1,140 @@
+"""The sections that show the results of `lab`'s analyses.
+
+Each appears once: in the body if it adds to the opening, and otherwise in the appendix.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import TYPE_CHECKING, Final
+
+from foundation_lab.analytics.analyses.breakdown.selection import leading_spans
+from foundation_lab.analytics.outcomes import Outcome
+from foundation_lab.analytics.overview.api import overview_of_run
+from foundation_lab.analytics.run_tables.catalogue import table_named
+from foundation_lab.documents.blocks import Figure, Paragraph, Role, Section
+from foundation_lab.documents.table import Table
+from foundation_lab.recording.objectives.stored import objectives_in
+from foundation_lab.reporting.findings import changes
+from foundation_lab.reporting.findings.opening import reasons
+from foundation_lab.reporting.findings.wording import LISTED
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator
+
+    from foundation_lab.analytics.explore.result import Analysis
+    from foundation_lab.documents.blocks import Block
+    from foundation_lab.documents.card import Card
+    from foundation_lab.documents.result import Result
+    from foundation_lab.recording.recording import Recording
+    from foundation_lab.reporting.findings.evidence import Evidence
+    from foundation_lab.reporting.run_report.request import Request
+
+_RESTATED: Final = "The largest change is reported above. This analysis measures its own intervals."
+
+_MOST_STREAMS: Final = 20
+"""The streams of an import that a notebook cell or the terminal lists."""
+
+
+def result_of(analyse: Callable[[Recording], Result]) -> Callable[[Request], Iterator[Section]]:
+    """Return the content of a section that shows any analysis of the run under its own title."""
+
+    def content(request: Request) -> Iterator[Section]:
+        result = analyse(request.run)
+        yield _section(result, list(result._blocks()))
+
+    return content
+
+
+def overview(request: Request) -> Iterator[Section]:
+    """Yield `lab.overview`, unless the run has no work."""
+    if (result := overview_of_run(request.run, request.clock)) is None:
+        return
+    if objectives_in(request.run.facts):  # its headline would repeat their verdicts
+        result = replace(result, _card=replace(result._card, headline=""))
+    yield _section(result, list(result._blocks()))
+
+
+def whole_run(request: Request) -> Iterator[Section]:
+    """Yield the metrics of each stream, which take much less time than the overview."""
+    evidence = request.evidence
+    if evidence.is_searched:
+        table = table_named(request.run, "streams").head(_MOST_STREAMS)
+        yield Section("Whole run", [table])
+    elif evidence.has_streams:
+        card = evidence.percentiles._card
+        yield Section("Whole run", [card.table, Paragraph(card.footer, Role.FOOTER)])
+
+
+def percentiles(request: Request) -> Iterator[Section]:
+    """Yield the table of `lab.percentiles`, whose figures a page has in the overview."""
+    if request.evidence.has_streams:
+        result = request.evidence.percentiles
+        yield _section(result, [result._card.table])
+
+
+def with_news(request: Request) -> Iterator[Section]:
+    """Yield the anomalies, trends and correlations that the sections above do not have."""
+    evidence = request.evidence
+    if not evidence.has_streams:
+        return
+    for result, new, restated in changes.additions(evidence):
+        if new:
+            card = _unless_restated(result._card, restated)
+            table = replace(card.table, excerpt=new[: LISTED + 1], selection="the largest new ones")
+            yield _section(result, replace(card, table=table).blocks())
+    if evidence.correlations is not None and _explains(evidence):
+        yield _section(evidence.correlations, _in_brief(evidence.correlations._card))
+
+
+def without_news(request: Request) -> Iterator[Section]:
+    """Yield the others."""
+    evidence = request.evidence
+    if not evidence.has_streams:
+        return
+    for result, new, restated in changes.additions(evidence):
+        # The incidents of an import may also come from its logs and metrics.
+        is_contradicted = result is evidence.anomalies and result.outcome != Outcome.FOUND
+        if not new and not (is_contradicted and evidence.incidents):
+            yield _section(result, _unless_restated(result._card, restated).blocks())
+    if evidence.correlations is not None and not _explains(evidence):
+        yield _section(evidence.correlations, evidence.correlations._card.blocks())
+
+
+def breakdown(request: Request) -> Iterator[Section]:
+    """Yield the stages of nested spans, SimPy entities, or journeys that outlast their response."""
+    evidence = request.evidence
+    if (result := evidence.breakdown) is None:
+        return
+    blocks = _in_brief(result._card)
+    blocks.insert(-1, Figure(lambda: replace(result._chart(), notes=())))
+    is_of_processes = evidence.has_entities and not leading_spans(request.run)
+    title = "Lifetime breakdown" if is_of_processes else "Latency breakdown"
+    yield Section(title, blocks, anchor="breakdown")
+
+
+def _section(result: Result, blocks: list[Block]) -> Section:
+    return Section(result._title, blocks, anchor=result._title.lower().replace(" ", "-"))
+
+
+def _unless_restated(card: Card, restated: list[int]) -> Card:
+    """Return a card without its headline if that gives other figures for a stated incident."""
+    return replace(card, headline=_RESTATED) if 0 in restated else card
+
+
+def _in_brief(card: Card) -> list[Block]:
+    """Return the blocks of a card, with its table folded at the end."""
+    table = Section("Table", [card.table], is_folded=True)
+    return [*replace(card, table=Table()).blocks(), table]
+
+
+def _explains(evidence: Evidence) -> bool:
+    """Return whether there is a correlation, other than the sources of errors in the findings."""
+    result: Analysis | None = evidence.correlations
+    if result is None or result.frame.is_empty():
+        return False
+    first = result.frame.row(0, named=True)
+    headings = [heading for heading, _ in reasons(evidence)]
+    lists_failures = any(heading.startswith(("Errors", "Failed ")) for heading in headings)
+    is_repeated = lists_failures and first.get("failures") is not None
+    return first["outcome"] == Outcome.FOUND and not is_repeated

@@ -1,0 +1,124 @@
+"""The sections with interactive views and charts."""
+
+# ruff: noqa: PLC0415  (the views are slow to load, and most media have none)
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from foundation_lab.analytics.overview.api import has_work
+from foundation_lab.analytics.run_tables.simpy_models import model_resources
+from foundation_lab.documents.blocks import Figure, Paragraph, Role, Section
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from foundation_lab.charts.drawing.chart import Chart
+    from foundation_lab.charts.page.graphic import Graphic
+    from foundation_lab.documents.blocks import Block
+    from foundation_lab.reporting.run_report.request import Request
+
+_RESOURCES_IN_CELL: Final = 5
+
+
+def own_metrics(request: Request) -> Iterator[Section]:
+    """Yield a chart of each metric that the author has asked for."""
+    for number, metric in enumerate(request.metrics):
+        from foundation_lab.reporting.recording_charts import timelines
+
+        chart = timelines.metric(request.run, metric, wall_clock=False)
+        yield _of_chart(f"metric-{number}", chart, request)
+
+
+def first_chart(request: Request) -> Iterator[Section]:
+    """Yield a figure in place of the overview, if the run has no work."""
+    if not has_work(request.run) and (first := next(_of_components(request), None)):
+        yield first
+
+
+def components(request: Request) -> Iterator[Section]:
+    """Yield the charts of resources, components and imported metrics, apart from `first_chart`."""
+    sections = _of_components(request)
+    if not has_work(request.run):
+        next(sections, None)
+    return sections
+
+
+def busiest_resources(request: Request) -> Iterator[Block]:
+    """Yield a picture of the first few resources of a SimPy model."""
+    if model_resources(request.run):
+        from foundation_lab.reporting.views.resources import resources_of
+
+        yield Figure(lambda: resources_of(request.run, _RESOURCES_IN_CELL))
+
+
+def incident_timeline(request: Request) -> Iterator[Section]:
+    """Yield the incidents of an import."""
+    from foundation_lab.reporting.views.incidents import timeline
+
+    if request.evidence.is_searched:
+        view = Figure(lambda: timeline(request.evidence, request.clock))
+        yield Section("Incident timeline", [view], anchor="timeline")
+
+
+def services(request: Request) -> Iterator[Section]:
+    """Yield the playback of the calls between services, which starts at the worst incident."""
+    from foundation_lab.reporting.views.services import playback_of
+
+    evidence = request.evidence
+    if evidence.requests.is_empty():
+        return
+    period = next(iter(evidence.incidents), None)
+    suspect = evidence.search.found.service if evidence.is_searched else None
+    calls, weight = evidence.sample.calls, evidence.weight
+    view = playback_of(request.run, calls, weight=weight, period=period, suspect=suspect)
+    yield _of_view("playback", "Services over time", view)
+
+
+def request_explorer(request: Request) -> Iterator[Section]:
+    """Yield the slow and the failed requests with their calls."""
+    from foundation_lab.reporting.views.filters import Filters, filters_of
+    from foundation_lab.reporting.views.latencies import explore_of
+
+    run, evidence = request.run, request.evidence
+    if evidence.requests.is_empty():
+        return
+    filters = filters_of(run, evidence.requests) if evidence.weight == 1 else Filters()
+    view = explore_of(run, evidence.requests, evidence.examples, filters, is_in_report=True)
+    yield _of_view("explore", "Request explorer", view)
+
+
+def example_session(request: Request) -> Iterator[Section]:
+    """Yield the messages of the session that explains most."""
+    from foundation_lab.reporting.run_report.example_session import example_of
+
+    if (example := example_of(request.run)) is not None:
+        blocks = [Paragraph([example.text], Role.FOOTER), Figure(lambda: example.chart)]
+        yield Section(example.title, blocks, anchor="one-session")
+
+
+def _of_components(request: Request) -> Iterator[Section]:
+    from foundation_lab.reporting.recording_charts.in_report import charts_in_report
+    from foundation_lab.reporting.views.resources import resources_of
+
+    if (resources := resources_of(request.run)) is not None:
+        yield _of_view("resources-over-time", resources.title, resources)
+    charts = charts_in_report(request.run, ())
+    # The chart of faults and alerts comes last, because the others show them too.
+    for name in sorted(charts, key=lambda name: name == "incidents"):
+        yield _of_chart(name.replace("_", "-"), charts[name], request)
+
+
+def _of_view(anchor: str, title: str, view: Graphic) -> Section:
+    return Section(title, [Figure(lambda: view)], anchor=anchor)
+
+
+def _of_chart(name: str, chart: Chart, request: Request) -> Section:
+    """Return a chart on the page's clock, with the incidents that the page lists."""
+    from foundation_lab.charts.page.inline import inline
+
+    content: Block = Paragraph(["there is no data"])
+    if chart.marks:
+        period, incidents = request.run._extent, request.evidence.incidents
+        content = Figure(lambda: inline(chart, period, request.clock, incidents))
+    blocks = [Paragraph([chart.subtitle], Role.FOOTER), content]
+    return Section(chart.title, blocks, anchor=f"chart-{name}")

@@ -1,0 +1,67 @@
+"""What the sections of a report are made from."""
+
+from __future__ import annotations
+
+from dataclasses import KW_ONLY, dataclass
+from enum import Flag, auto
+from typing import TYPE_CHECKING
+
+from foundation_lab.output.pages import OF_MARKDOWN
+from foundation_lab.units.clock import Clock
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+    from pathlib import Path
+
+    from foundation_lab.documents.blocks import Section
+    from foundation_lab.recording.recording import Recording
+    from foundation_lab.reporting.findings.evidence import Evidence
+    from foundation_lab.telemetry.metrics import Metric
+
+
+class Medium(Flag):
+    """Where a report is read. A PDF is a printed page."""
+
+    PAGE = auto()
+    MARKDOWN = auto()
+    WORKBOOK = auto()
+    CELL = auto()
+    TERMINAL = auto()
+
+    FILES = PAGE | MARKDOWN | WORKBOOK
+    SCREENS = CELL | TERMINAL
+    ALL = FILES | SCREENS
+
+    @classmethod
+    def of_file(cls, path: Path) -> Medium:
+        """Return the medium that a file's extension selects."""
+        extension = path.suffix.lower()
+        if extension == ".xlsx":
+            return cls.WORKBOOK
+        return cls.MARKDOWN if extension in OF_MARKDOWN else cls.PAGE
+
+
+@dataclass(frozen=True)
+class Request:
+    """A run, and the options of its report; see `write_report` for these."""
+
+    evidence: Evidence
+    medium: Medium
+    _: KW_ONLY
+    own_sections: Sequence[Section] = ()
+    has_appendix: bool = True
+    command: str | None = None
+    wall_clock: bool | None = None
+    metrics: Sequence[Metric] = ()
+
+    @property
+    def run(self) -> Recording:
+        """The recording."""
+        return self.evidence.recording
+
+    @property
+    def clock(self) -> Clock:
+        """The clock on which tables and charts show times."""
+        if self.wall_clock:
+            self.run.clock.origin("wall_clock=True")  # raises if there is none
+        return Clock() if self.wall_clock is False else self.run.clock

@@ -1,0 +1,95 @@
+"""The sections of the report on a run, in order. To add one, add a line to `_SECTIONS`."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from foundation_lab.analytics.run_tables.catalogue import COMPONENT_TABLES, MAIN_TABLES
+from foundation_lab.documents.blocks import Paragraph, Role, Section
+from foundation_lab.prose import sentence, statement_of
+from foundation_lab.reporting.run_report import analyses, figures, source, tables, verdicts
+from foundation_lab.reporting.run_report.request import Medium
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterable
+
+    from foundation_lab.documents.blocks import Block
+    from foundation_lab.reporting.run_report.request import Request
+
+
+class Entry(NamedTuple):
+    """A function that returns some blocks, and where they are shown. Elsewhere it is not called."""
+
+    content: Callable[[Request], Iterable[Block]]
+    media: Medium = Medium.FILES
+    is_in_appendix: bool = False
+
+
+_SECTIONS: Final = (
+    Entry(source.identity, Medium.CELL),
+    Entry(source.scope),
+    Entry(verdicts.objectives, Medium.ALL),
+    Entry(verdicts.opening, Medium.ALL),
+    Entry(lambda request: request.own_sections),
+    Entry(figures.own_metrics, Medium.PAGE),
+    Entry(analyses.overview),
+    Entry(analyses.whole_run, Medium.SCREENS),
+    Entry(figures.first_chart, Medium.PAGE),
+    Entry(figures.incident_timeline, Medium.PAGE),
+    Entry(figures.busiest_resources, Medium.CELL),
+    Entry(tables.in_cell, Medium.CELL),
+    Entry(verdicts.findings),
+    Entry(analyses.with_news),
+    Entry(analyses.breakdown),
+    Entry(analyses.percentiles, Medium.WORKBOOK),
+    Entry(analyses.without_news, is_in_appendix=True),
+    Entry(verdicts.notes, is_in_appendix=True),
+    Entry(tables.named(MAIN_TABLES[1:]), is_in_appendix=True),
+    Entry(tables.named(["error_budget"]), Medium.WORKBOOK),
+    # The tables of components would swamp a pull request.
+    Entry(tables.named(COMPONENT_TABLES), Medium.PAGE | Medium.WORKBOOK, is_in_appendix=True),
+    Entry(figures.services, Medium.PAGE, is_in_appendix=True),
+    Entry(figures.components, Medium.PAGE, is_in_appendix=True),
+    Entry(figures.example_session, Medium.PAGE, is_in_appendix=True),
+    Entry(figures.request_explorer, Medium.PAGE, is_in_appendix=True),
+    Entry(source.origin, is_in_appendix=True),
+    Entry(source.what_was_read, Medium.CELL),
+)
+
+
+def blocks_of(request: Request) -> list[Block]:
+    """Return the report on a run. No caution or headline appears in it twice."""
+    body: list[Block] = []
+    appendix: list[Block] = []
+    stated: set[str] = set()
+    for entry in _SECTIONS:
+        if request.medium not in entry.media or (entry.is_in_appendix and not request.has_appendix):
+            continue
+        blocks = entry.content(request)
+        if blocks is not request.own_sections:  # an author's sections stay whole
+            blocks = without_repeats(blocks, stated)
+        (appendix if entry.is_in_appendix else body).extend(blocks)
+        if entry.content is verdicts.opening:  # it has split them from their counterexamples
+            stated.update(sentence(defect.text) for defect in request.run.facts.defects)
+    if request.medium not in Medium.FILES:
+        return body
+    title = "Appendix: all analyses, tables and charts"
+    folded = Section(title, appendix, anchor="appendix", is_folded=True)
+    return [*body, folded, source.signature(request)]
+
+
+def without_repeats(blocks: Iterable[Block], stated: set[str]) -> list[Block]:
+    """Return blocks without the headlines and cautions that were `stated`, and add the others."""
+    kept: list[Block] = []
+    for block in blocks:
+        if isinstance(block, Section):
+            kept.append(replace(block, blocks=without_repeats(block.blocks, stated)))
+        elif isinstance(block, Paragraph) and block.role is not Role.FOOTER:
+            text = " ".join(sentence(statement_of(clause)) for clause in block.clauses)
+            if text not in stated or block.role is Role.TEXT:
+                kept.append(block)
+            stated.add(text)
+        else:
+            kept.append(block)
+    return kept

@@ -1,0 +1,175 @@
+"""The sections on where a run came from, and how to reproduce it."""
+
+from __future__ import annotations
+
+import re
+from typing import TYPE_CHECKING, Final
+
+import msgspec
+
+from foundation_lab.documents.blocks import Listing, Paragraph, Role, Section
+from foundation_lab.documents.table import Table
+from foundation_lab.prose import code
+from foundation_lab.recording import overview
+from foundation_lab.recording.missing_data import ends_early
+from foundation_lab.recording.texts.redaction import HIDDEN
+from foundation_lab.recording.time_units import formatter_of, has_unknown_unit
+from foundation_lab.recording.work.estimates import caution_on, estimates_in
+from foundation_lab.reporting.run_report.request import Medium
+from foundation_lab.telemetry.event import event_text
+from foundation_lab.units.formatting import first_few, length_text, printable
+from foundation_lab.units.values import COUNT, TEXT
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from foundation_lab.documents.blocks import Block
+    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.schema import Facts
+    from foundation_lab.reporting.run_report.request import Request
+
+_LONGEST_CALL: Final = 300
+"""The characters of a model's call below the title. The appendix has all."""
+
+_NAMED_FILES: Final = 3
+
+_QUOTATION: Final = re.compile(r"""(?<!\w)b?(['"])(?:\\.|(?!\1).)*+(?:\1|$)""")
+"""Matches the `repr` of a text, also if its end was cut off."""
+
+
+def identity(request: Request) -> Iterator[Block]:
+    """Yield one line that tells a run from others."""
+    run, facts = request.run, request.run.facts
+    if facts.is_simulated:
+        about = [f"seed {facts.seed}", _length(run), facts.status, str(facts.function or "")]
+        about += overview.fault_changes_text(facts)
+    else:
+        about = [overview.period_text(facts), overview.sample_text(facts) or ""]
+        about += [] if facts.status == "complete" else [facts.status]
+    yield Paragraph([" · ".join(filter(None, [facts.name, *about]))], Role.HEADLINE)
+
+
+def scope(request: Request) -> Iterator[Block]:
+    """Yield the lines below the title: the period, doubts about the data, and the question."""
+    run, facts = request.run, request.run.facts
+    period = _period(request)
+    if facts.is_simulated:
+        period = f"a simulation of {period} with seed {facts.seed}"
+    if call := str(facts.function or ""):
+        period += f", made by {call[:_LONGEST_CALL]}{'…' * (len(call) > _LONGEST_CALL)}"
+    yield Paragraph([period], Role.FOOTER)
+    for caution in cautions_on_recording(run):
+        yield Paragraph([caution], Role.CAUTION)
+    question = str((facts.scenario or {}).get("description", ""))
+    yield Paragraph([" ".join(question.split())])
+
+
+def origin(request: Request) -> Iterator[Section]:
+    """Yield the files that were imported, or else how to repeat the run."""
+    run, facts = request.run, request.run.facts
+    blocks: list[Block]
+    if facts.files:
+        blocks = list(_files(facts))
+    elif facts.is_simulated:
+        blocks = list(_reproduction(request))
+    else:
+        blocks = [Paragraph([f"recorded from a running application: {len(run):,} events"])]
+    versions = ", ".join(f"{name} {version}" for name, version in run.versions.items())
+    blocks.append(Paragraph([f"versions: {versions}"], Role.FOOTER))
+    yield Section("Reproducing the run" if facts.is_simulated else "Source", blocks, anchor="again")
+
+
+def signature(request: Request) -> Block:
+    """Return the last line of a file."""
+    clauses = ["made by foundation-lab", f"recording digest: {code(request.run.digest)}"]
+    if not request.has_appendix:
+        clauses.insert(1, "appendix omitted")
+    return Paragraph(clauses, Role.FOOTER)
+
+
+def what_was_read(request: Request) -> Iterator[Block]:
+    """Yield the warnings of an import and a folded list of what was read, or a run's events."""
+    run, facts = request.run, request.run.facts
+    yield Paragraph([caution_on(estimates_in(run))], Role.CAUTION)
+    if not facts.files:
+        yield Paragraph([facts.error or ""], Role.FOOTER)
+        if request.evidence.is_simpy_model:
+            yield from (Paragraph([note], Role.FOOTER) for note in overview.understood(facts))
+        counts = [(event_text(name), count) for name, count in run.counts.items()]
+        table = Table.of({"event": TEXT, "count": COUNT}, counts)
+        yield Section(f"{len(run):,} events", [table], is_folded=True)
+        return
+    notes = {printable(note) for note in facts.notes} - {*facts.doubts}
+    texts = overview.understood(facts)
+    yield from (Paragraph([text], Role.CAUTION) for text in texts if text not in notes)
+    others = [Paragraph([text], Role.FOOTER) for text in texts if text in notes]
+    yield Section("What was read", others, is_folded=True)
+
+
+def unquoted(unread: str) -> str:
+    """Return where a file could not be read and why, without the quoted lines and values."""
+    return _QUOTATION.sub(HIDDEN, unread)
+
+
+def _length(run: Recording) -> str:
+    return length_text(run.facts.until - run.facts.since, is_simpy_model=has_unknown_unit(run))
+
+
+def _period(request: Request) -> str:
+    """Return the period; of an import, the line with which `foundation-lab import` states it."""
+    run, facts = request.run, request.run.facts
+    if request.evidence.is_simpy_model:
+        return _length(run)
+    totals = next((note for note in facts.notes if note not in facts.doubts), "")
+    if facts.files and totals[:1].isdigit():  # an excerpt has no totals
+        return totals
+    return request.clock.period(*run.horizon, date=True)
+
+
+def cautions_on_recording(run: Recording) -> Iterator[str]:
+    """Yield the caveats on the recording itself, such as that it is a sample."""
+    facts = run.facts
+    if facts.status == "failed" or ends_early(facts):
+        state = "incomplete" if facts.status == "incomplete" else "partial"
+        error = f", with {facts.error}" if facts.error else ""
+        end = formatter_of(run).time(run.horizon[1])
+        yield f"this recording is {state}: it ends at {end}{error}"
+    if sample := overview.sample_text(facts):
+        yield f"this is {sample}. Counts, and rates in charts and tables, refer to the sample"
+    yield from filter(None, [caution_on(estimates_in(run))])
+    yield from facts.doubts
+
+
+def _files(facts: Facts) -> Iterator[Block]:
+    yield Paragraph([f"imported from {first_few(list(facts.files), _NAMED_FILES)}"])
+    yield from (Paragraph([note], Role.FOOTER) for note in facts.notes if note not in facts.doubts)
+    unread = Listing("\n".join(map(unquoted, facts.unread)))
+    yield Section("What could not be read", [unread], is_folded=True)
+
+
+def _reproduction(request: Request) -> Iterator[Block]:
+    run, facts = request.run, request.run.facts
+    command = "foundation-lab reproduce RECORDING"
+    if request.command is not None:
+        yield Listing(request.command)
+    elif facts.function is not None:
+        yield Listing(f"{command} --model FILE.py:{facts.function.identifier}")
+        parts = "RECORDING is the folder of this run, and FILE.py defines its function"
+        yield Paragraph([parts, "the recording stores the arguments, but no code or secrets"])
+    elif facts.scenario is not None:
+        yield Listing(command)
+        yield Paragraph(["RECORDING is the folder of the recording that this report was made from"])
+    else:
+        lack = "the model was written in Python, so the recording does not include it"
+        remedy = f"run it again with seed {facts.seed}; the same model produces the digest below"
+        yield Paragraph([lack, remedy])
+    for change in overview.fault_changes_text(facts):
+        yield Paragraph([f"the run was made with {code(change)}, which the recording stores"])
+    if facts.scenario is not None and request.medium is Medium.PAGE:
+        text = msgspec.json.format(msgspec.json.encode(facts.scenario)).decode()
+        # A learned model includes the recorded requests.
+        text = re.sub(r'("requests": )"\[.*"', r'\1"[...]"', text)
+        yield Section("The scenario", [Listing(text)], is_folded=True)
+    model = f"model: {facts.function}" if facts.function else ""
+    outcome = f"seed {facts.seed}, {len(run):,} events, {facts.status}"
+    yield Paragraph([model, outcome], Role.FOOTER)

@@ -1,0 +1,80 @@
+"""The sections that show the tables of `analytics.run_tables.catalogue`."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import TYPE_CHECKING, Final
+
+from foundation_lab.analytics.run_tables import catalogue, incidents
+from foundation_lab.analytics.run_tables.services.kinds import SERVICE_KINDS
+from foundation_lab.documents.blocks import Paragraph, Role, Section
+from foundation_lab.measures.metrics import KEY_PERCENTILES, METRICS
+from foundation_lab.prose import code
+from foundation_lab.units.values import Formatter
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Collection, Iterator, Sequence
+
+    from foundation_lab.documents.blocks import Block
+    from foundation_lab.documents.table import Table
+    from foundation_lab.reporting.run_report.request import Request
+
+MOST_ROWS: Final = 200
+"""The rows of a table that a file displays. A workbook has all."""
+
+MOST_DETAILED_EVENTS: Final = 150_000
+"""The folded tables of a cell cost about as much as the simulation. This keeps them under 1 s."""
+
+_FOLDED_ROWS: Final = 24
+_ROUTES: Final = 6
+"""The rows of a folded table in a cell, and of its table of routes."""
+
+_PERCENTILES: Final = {METRICS[name].label for name in KEY_PERCENTILES}
+
+_IN_OVERVIEW: Final = {
+    "clients": {"success", "throughput", *_PERCENTILES},
+    "usage": {"utilisation", "mean queue", "mean wait"},
+}
+"""The columns that only a workbook has, because the overview displays the same figures."""
+
+_OF_ROUTES: Final = {"route", "service", "requests", "error rate", *_PERCENTILES}
+
+
+def named(names: Sequence[str]) -> Callable[[Request], Iterator[Section]]:
+    """Return the content that shows some tables. Those without rows are left out."""
+
+    def content(request: Request) -> Iterator[Section]:
+        for name in names:
+            table = catalogue.table_named(request.run, name).head(MOST_ROWS)
+            table = _hiding(table, _IN_OVERVIEW.get(name, ()))
+            if request.wall_clock is False and isinstance(table.write, Formatter):
+                table = replace(table, write=replace(table.write, clock=request.clock))
+            yield Section(catalogue.title_of(request.run, name), [table], anchor=table.name)
+
+    return content
+
+
+def in_cell(request: Request) -> Iterator[Block]:
+    """Yield the routes, and the folded tables of components with the names of their frames."""
+    run, evidence = request.run, request.evidence
+    if len(run) > MOST_DETAILED_EVENTS and not (evidence.is_searched or evidence.is_simpy_model):
+        frames = "`run.periods`, `run.errors`, `run.retries`, `run.breakers` and `run.queues`"
+        yield Paragraph([f"further tables are in {frames}"], Role.FOOTER)
+        return
+    routes = catalogue.table_named(run, "routes")
+    if len(routes) > 1:
+        others = {column.name for column in routes.columns} - _OF_ROUTES
+        yield replace(routes.without(others).head(_ROUTES), notes=())
+    # The table for servers is computed from all calls, which costs as much as everything else.
+    names = ["errors", "protocols", *(name for name in SERVICE_KINDS if name != "servers")]
+    for name in ["periods", *names] if incidents.faults(run) else names:
+        title = f"{catalogue.title_of(run, name)} · {code(catalogue.expression_of(run, name))}"
+        yield Section(title, [catalogue.table_named(run, name).head(_FOLDED_ROWS)], is_folded=True)
+
+
+def _hiding(table: Table, names: Collection[str]) -> Table:
+    columns = [
+        replace(column, is_displayed=False) if column.name in names else column
+        for column in table.columns
+    ]
+    return replace(table, columns=columns)
