@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 from foundation_lab.documents.cells import text_of
 from foundation_lab.documents.layout import TextTable
+from foundation_lab.documents.matrix import Matrix
 from foundation_lab.units.values import NUMBER, SLOPE, TEXT, Formatter, is_number
 
 if TYPE_CHECKING:
@@ -65,6 +66,7 @@ class Table:
         selection: How the excerpt was chosen, such as ``the slowest``, unless it is the first rows.
         is_grouped: Whether consecutive rows with the same first value are displayed as a group.
         is_displayed: If false, only a workbook has the table.
+        can_turn: Whether its rows may be displayed as columns, if that fits better.
 
     >>> table = Table.of({"stream": TEXT, "p99": "s"}, [("web", 0.095), ("jobs", None)])
     >>> print(table.layout().text())
@@ -82,6 +84,7 @@ class Table:
     selection: str = ""
     is_grouped: bool = False
     is_displayed: bool = True
+    can_turn: bool = False
 
     @classmethod
     def of(
@@ -155,7 +158,8 @@ class Table:
                 if row[0] == above[0]:
                     row[0] = ""
         numeric = {column.heading for column in columns if self._is_numeric(column)}
-        return TextTable([column.heading for column in columns], rows, numeric, self.is_grouped)
+        shown = TextTable([column.heading for column in columns], rows, numeric, self.is_grouped)
+        return Matrix.of(shown) if self.can_turn else shown
 
     @property
     def rows(self) -> Sequence[Sequence[str]]:

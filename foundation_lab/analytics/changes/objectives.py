@@ -128,9 +128,9 @@ def _on_flip(flip: Flip) -> str:
         verdict += f" in {count} of {after.runs} runs"
     if after.worst is None:
         return f"{subject} {verdict}"
-    values = display.worst_text(after)
+    values = after.figure
     if before.worst is not None:
-        values = f"from {display.worst_text(before)} to {values}"
+        values = f"from {before.figure} to {values}"
     return f"{subject} {verdict} ({'worst run: ' * (after.runs > 1)}{values})"
 
 

@@ -1,5 +1,11 @@
-"""Which settings meet which objectives, for runs, sweeps, gates and comparisons.
+"""Whether runs meet their objectives, for a single run, a sweep, a gate or a comparison.
 
-Start with `table`, which combines the verdicts of runs. `display` lays it out, and `frame` gives
-its numbers. Nothing is judged here: `analytics.objectives.slos.checks` supplies the verdicts.
+Start with `verdicts`, which gives each objective of a run its verdict.
+
+- `indicators`: finds and measures what an objective names.
+- `judge`: decides whether a measurement meets a limit.
+- `error_budget`: how much bad work an objective allows, and which faults caused it.
+- `applying`: adds objectives to a recording that already exists.
+- `table`: combines the verdicts of several runs and settings. `frame` gives its numbers.
+- `display`: lays out that table. `run_verdicts` adds the budgets and cautions of a single run.
 """

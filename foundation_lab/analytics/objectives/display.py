@@ -7,21 +7,20 @@ import sys
 from collections import defaultdict
 from typing import TYPE_CHECKING, Final
 
-from foundation_lab.analytics.objectives.layout import MOST_TURNED, Matrix
+from foundation_lab.analytics.objectives.table import INCONCLUSIVE, MISSED, UNITS
 from foundation_lab.documents.card import Card
-from foundation_lab.documents.cells import Phrase, Strong
+from foundation_lab.documents.cells import Phrase, Remarked
 from foundation_lab.documents.frame_cards import MOST_ROWS
-from foundation_lab.documents.layout import TextTable
-from foundation_lab.prose import Legend, Note, code, plain
-from foundation_lab.units.formatting import count_text, first_few, joined, number_text
+from foundation_lab.documents.matrix import MOST_TURNED
+from foundation_lab.documents.table import Column, Table
+from foundation_lab.prose import Note, code, plain
+from foundation_lab.units.formatting import count_text, first_few, joined
+from foundation_lab.units.values import COUNT, TEXT
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence
 
     from foundation_lab.analytics.objectives.table import Cell, ObjectiveTable, Target
-
-MISSED: Final = "✗"
-INCONCLUSIVE: Final = "?"
 
 _MOST_NAMED: Final = 3
 """The settings or objectives that a sentence lists, before the number of the others."""
@@ -34,14 +33,18 @@ def card_of(table: ObjectiveTable) -> Card:
     """Return the worst run of each setting for each objective, and which settings do best."""
     places = shown_places(table)
     targets = [each for each in table.targets if any(each in table.rows[at] for at in places)]
-    keys = _keys(table, places)
-    headings = [*keys, "met", *(Phrase(plain(target.label)) for target in targets)]
-    names = zip(*keys.values(), strict=True)
-    rows = [[*own, *_row(table, at, targets)] for own, at in zip(names, places, strict=True)]
+    rows = [table.rows[place] for place in places]
+    columns = [
+        *(Column(name, values, TEXT) for name, values in _keys(table, places).items()),
+        Column("met", [_met(table, place) for place in places], COUNT),
+        *(
+            Column(Phrase(plain(each.label)), [row.get(each) for row in rows], UNITS[each.unit])
+            for each in targets
+        ),
+    ]
     return Card(
         headline_of(table),
-        Matrix.of(TextTable(headings, rows, {"met"}), len(targets)),
-        footer=list(map(Legend, _legend(table, places))),
+        Table(columns, name="objectives", notes=list(_legend(table, places)), can_turn=True),
         details=_on_common_misses(table),
         findings=_reasons(table, places),
     )
@@ -102,22 +105,6 @@ def for_stdout(text: str) -> str:
     return text
 
 
-def worst_text(cell: Cell) -> str:
-    """Return the value that decides a verdict, in words that never hide a miss by rounding."""
-    target, worst = cell.target, cell.worst
-    if cell.bounds:
-        return cell.bounds
-    if worst is None:
-        return number_text(None)
-    text = target.text(worst)
-    if cell.verdict == "missed":
-        is_under = target.at_least is not None and worst < target.at_least
-        limit = target.at_least if is_under else target.at_most
-        if limit is not None and text == target.text(limit):
-            return f"just {'under' if is_under else 'over'} {target.limit_text(limit)}"
-    return text
-
-
 def _of_leaders(table: ObjectiveTable, every: str) -> str:
     """Return the headline if no setting meets `every` objective."""
     places = range(len(table.settings))
@@ -138,9 +125,13 @@ def _of_single_setting(table: ObjectiveTable) -> str:
     total = count_text(len(cells), "objective")
     missed, unknown = _with_verdict(cells, "missed"), _with_verdict(cells, "no verdict")
     others = f", {len(unknown)} without a verdict" if unknown else ""
-    if missed:
-        return f"{len(missed)} of {total} missed{others}: {_listed(_words(table, missed))}."
-    return f"{table.met(0)} of {total} met{others}."
+    if not missed:
+        return f"{table.met(0)} of {total} met{others}."
+    fact = _listed(_words(table, missed))
+    if len(table.settings[0].runs) == 1:
+        worst = max((table.rows[0][each] for each in missed), key=lambda own: own.budget_used or 1)
+        fact = f"{worst.target.subject} was {worst.figure}{worst.target.scope}"
+    return f"{len(missed)} of {total} missed{others}: {fact}."
 
 
 def _on_common_misses(table: ObjectiveTable) -> list[str]:
@@ -162,25 +153,10 @@ def _keys(table: ObjectiveTable, places: Sequence[int]) -> dict[str, list[str]]:
     return {"setting": [each.label for each in settings]}
 
 
-def _row(table: ObjectiveTable, place: int, targets: Sequence[Target]) -> list[str]:
-    cells = table.rows[place]
-    met = f"{table.met(place)} of {len(cells)}" if cells else number_text(None)
-    return [
-        Strong(met) if table.meets_all(place) else Phrase(met),
-        *(_cell(cells[target]) if target in cells else number_text(None) for target in targets),
-    ]
-
-
-def _cell(cell: Cell) -> str:
-    if cell.verdict == "met":
-        return Phrase(worst_text(cell) if cell.worst is not None or cell.bounds else "no requests")
-    if cell.verdict == "missed":
-        return Strong(f"{MISSED} {worst_text(cell)}{_share_of_runs(cell.runs_missed, cell)}")
-    return Phrase(f"{INCONCLUSIVE}{_share_of_runs(cell.runs_inconclusive, cell)}")
-
-
-def _share_of_runs(count: int, cell: Cell) -> str:
-    return f" ({count} of {cell.runs} runs)" if count < cell.runs else ""
+def _met(table: ObjectiveTable, place: int) -> Remarked | None:
+    if not (cells := table.rows[place]):
+        return None
+    return Remarked(table.met(place), f" of {len(cells)}", is_strong=table.meets_all(place))
 
 
 def _reasons(table: ObjectiveTable, places: Sequence[int]) -> list[str]:

@@ -1,8 +1,9 @@
 """The settings × objectives table, which combines the verdicts of each setting's runs.
 
-A sweep has its own table in `Results._objectives`. To compare recordings, label them::
+A single run is a table with one setting. A sweep has its own table in `Results._objectives`. To
+compare recordings, label them::
 
-    ObjectiveTable([Setting("before", [before._checks()]), Setting("after", [after._checks()])])
+    ObjectiveTable([Setting("before", [checks_of(before)]), Setting("after", [checks_of(after)])])
 """
 
 from __future__ import annotations
@@ -11,11 +12,35 @@ import math
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property
-from typing import Literal, NamedTuple, TypeAlias
+from typing import Any, Final, Literal, NamedTuple, TypeAlias
 
+from foundation_lab.documents import cells
+from foundation_lab.documents.cells import Phrase, Strong
 from foundation_lab.units.formatting import duration_text, number_text, rate_text, share_text
+from foundation_lab.units.values import (
+    MISSING,
+    NUMBER,
+    PER_SECOND,
+    SECONDS,
+    SHARE,
+    Bounds,
+    Formatter,
+    OpenFigure,
+    range_text,
+)
 
 Unit: TypeAlias = Literal["seconds", "share", "rate", "number"]
+
+MISSED: Final = "✗"
+INCONCLUSIVE: Final = "?"
+
+UNITS: Final[dict[Unit, str]] = {
+    "seconds": SECONDS,
+    "share": SHARE,
+    "rate": PER_SECOND,
+    "number": NUMBER,
+}
+"""The unit of a table's column, for each unit of a target."""
 
 
 class Target(NamedTuple):
@@ -31,6 +56,7 @@ class Target(NamedTuple):
         subject: The metric in a sentence, such as "`app` p95 latency".
         scope: The words that follow the limits, with a leading space, such as `` from 30 s``.
         unit: The unit of the limits and the values.
+        is_per_second: Whether a rate is always written per second, and never per minute or hour.
     """
 
     name: str
@@ -42,6 +68,7 @@ class Target(NamedTuple):
     subject: str
     scope: str
     unit: Unit
+    is_per_second: bool = False
 
     @property
     def limits(self) -> list[float]:
@@ -56,12 +83,18 @@ class Target(NamedTuple):
     @property
     def condition(self) -> str:
         """The limits and their period, such as ``≤ 250 ms from 30 s``."""
-        sides = ("≥", self.at_least), ("≤", self.at_most)
+        return self.condition_with("≥", "≤")
+
+    def condition_with(self, at_least: str, at_most: str) -> str:
+        """Return the `condition` with these signs or words before its limits."""
+        sides = (at_least, self.at_least), (at_most, self.at_most)
         limits = (f"{sign} {self.limit_text(limit)}" for sign, limit in sides if limit is not None)
         return " and ".join(limits) + self.scope
 
-    def text(self, value: float) -> str:
+    def text(self, value: float | None) -> str:
         """Return a rounded value with its unit."""
+        if self.unit == "rate" and self.is_per_second:
+            return Formatter().value(value, PER_SECOND)
         if self.unit == "rate":
             return rate_text(value, like=self.at_least or self.at_most or 0)
         formats = {"seconds": duration_text, "share": share_text, "number": number_text}
@@ -78,8 +111,9 @@ class Target(NamedTuple):
         return min(above, below)
 
 
-class Check(NamedTuple):
-    """The verdict of one run on one objective.
+@dataclass(frozen=True)
+class Check(cells.Cell):
+    """The verdict of one run on one objective. A table shows it as the observed value.
 
     Attributes:
         target: The objective.
@@ -87,7 +121,7 @@ class Check(NamedTuple):
         observed: The value, unless there is no verdict or the run had nothing to measure.
         undecided: The reason why there is no value.
         budget_used: The share of the error budget that the run used, if the objective has one.
-        bounds: The range of the metric as text, if unknown outcomes leave it without a value.
+        bounds: The range of the metric, if unknown outcomes leave it without a value.
     """
 
     target: Target
@@ -95,12 +129,33 @@ class Check(NamedTuple):
     observed: float | None = None
     undecided: str | None = None
     budget_used: float | None = None
-    bounds: str | None = None
+    bounds: Bounds | None = None
 
     @property
     def is_miss(self) -> bool:
         """Whether the value breaks a limit."""
         return not self.met and (self.observed is not None or self.bounds is not None)
+
+    @property
+    def figure(self) -> str:
+        """The value or its bounds, in words that never hide a miss by rounding."""
+        target, value = self.target, self.observed
+        if self.bounds is not None:
+            return range_text(*self.bounds, target.text)
+        if value is not None and not self.met and target.margin(value) < 0:
+            is_under = target.at_least is not None and value < target.at_least
+            limit = target.limits[0 if is_under else -1]
+            if target.text(value) == target.text(limit):
+                return f"just {'under' if is_under else 'over'} {target.limit_text(limit)}"
+        return target.text(value)
+
+    def text(self, write: Formatter, unit: str) -> str:  # noqa: ARG002  (it has its limit's unit)
+        """Return the `figure`."""
+        return self.figure
+
+    def parts(self) -> dict[str, Any]:
+        """Return the value, or else its bounds."""
+        return {"": self.observed if self.bounds is None else OpenFigure.between(*self.bounds)}
 
 
 class Setting(NamedTuple):
@@ -117,8 +172,9 @@ class Setting(NamedTuple):
     values: Mapping[str, str] = {}
 
 
-class Cell(NamedTuple):
-    """One objective in the runs of one setting.
+@dataclass(frozen=True)
+class Cell(cells.Cell):
+    """One objective in the runs of one setting. A table shows the worst run, and marks a miss.
 
     Attributes:
         target: The objective.
@@ -173,10 +229,10 @@ class Cell(NamedTuple):
         return self.checks[min(margins)[-1]] if margins else None
 
     @property
-    def bounds(self) -> str | None:
-        """The `Check.bounds` of a run that has the cell's verdict."""
+    def shown(self) -> Check | None:
+        """A run with the cell's verdict whose value is open, or else the `decisive` one."""
         alike = (check for check in self.checks if check.is_miss == bool(self.runs_missed))
-        return next((check.bounds for check in alike if check.bounds), None)
+        return next((check for check in alike if check.bounds), self.decisive)
 
     @property
     def worst(self) -> float | None:
@@ -189,6 +245,27 @@ class Cell(NamedTuple):
         """The largest share of the error budget that a run used."""
         used = (check.budget_used for check in self.checks)
         return max((share for share in used if share is not None), default=None)
+
+    @property
+    def figure(self) -> str:
+        """The `Check.figure` that decides the verdict."""
+        return MISSING if self.shown is None else self.shown.figure
+
+    def text(self, write: Formatter, unit: str) -> str:  # noqa: ARG002  (it has its limit's unit)
+        """Return the worst value, with a mark unless all runs met the objective."""
+        if self.verdict == "met":
+            return Phrase("no requests" if self.shown is None else self.figure)
+        if self.verdict == "missed":
+            return Strong(f"{MISSED} {self.figure}{self._share(self.runs_missed)}")
+        return Phrase(INCONCLUSIVE + self._share(self.runs_inconclusive))
+
+    def parts(self) -> dict[str, Any]:
+        """Return the worst value and the verdict."""
+        worst = {"": None} if self.shown is None else self.shown.parts()
+        return worst | {"verdict": self.verdict}
+
+    def _share(self, count: int) -> str:
+        return f" ({count} of {self.runs} runs)" if count < self.runs else ""
 
 
 @dataclass(frozen=True, eq=False)
@@ -235,12 +312,12 @@ class ObjectiveTable:
     def _row(self, setting: Setting) -> dict[Target, Cell]:
         complete = [_by_target(run) for run in setting.runs if run is not None]
         errors = len(setting.runs) - len(complete)
-        cells = (
+        found = (
             Cell(target, [run[target] for run in complete if target in run], errors)
             for target in self.targets
         )
         # Only a complete run shows which objectives a setting has; without one, assume all.
-        return {cell.target: cell for cell in cells if cell.checks or not complete}
+        return {cell.target: cell for cell in found if cell.checks or not complete}
 
 
 def _by_target(checks: Sequence[Check]) -> dict[Target, Check]:

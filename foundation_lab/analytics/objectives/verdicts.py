@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import partial
-from typing import ClassVar
+from typing import ClassVar, Final
 
 import msgspec
 from msgspec.structs import replace
@@ -14,25 +14,28 @@ from foundation_lab.analytics.description import Description
 from foundation_lab.analytics.objectives.indicators.readings import Meter, reading_of_aggregates
 from foundation_lab.analytics.objectives.indicators.subjects import Unmeasurable, stream_of
 from foundation_lab.analytics.objectives.judge import Reading, judge
+from foundation_lab.analytics.objectives.table import Check, Target, Unit
 from foundation_lab.analytics.streams.account import ONLY_SUCCESSFUL, Client
 from foundation_lab.errors import UnknownName
+from foundation_lab.prose import code
 from foundation_lab.recording.objectives import names
-from foundation_lab.recording.objectives.declaring import Objective
+from foundation_lab.recording.objectives.declaring import OF_JOURNEYS, Objective
 from foundation_lab.recording.objectives.stored import objectives_in
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.remembered import once_per_run
 from foundation_lab.recording.schema import Facts
 from foundation_lab.recording.time_units import has_unknown_unit
-from foundation_lab.recording.work.kinds import OBSERVED
+from foundation_lab.recording.work.kinds import LATENCY, OBSERVED
+from foundation_lab.units.clock import Clock
 from foundation_lab.units.formatting import (
     duration_text,
     moment_text,
     number_text,
-    rate_text,
-    share_text,
 )
 from foundation_lab.units.instants import passed, reached
 from foundation_lab.units.values import Bounds, range_text
+
+_UNITS: Final[dict[names.Unit | None, Unit]] = {"time": "seconds", "share": "share", "rate": "rate"}
 
 
 class Verdict(msgspec.Struct, frozen=True):
@@ -83,7 +86,7 @@ class Verdict(msgspec.Struct, frozen=True):
     def objective(self) -> str:
         """The objective as text."""
         limits = " and ".join(
-            f"{word} {self.text_of(limit)}"
+            f"{word} {self._measure.text(limit)}"
             for word, limit in (("at least", self.at_least), ("at most", self.at_most))
             if limit is not None
         )
@@ -107,32 +110,56 @@ class Verdict(msgspec.Struct, frozen=True):
     def observed_text(self) -> str:
         """The observed value with a suitable unit, or the reason why there is none."""
         if self.bounds is not msgspec.UNSET:
-            return range_text(*self.bounds, self.text_of)
-        text = self.undecided or self.text_of(self.observed)
-        for side, limit in (("under", self.at_least), ("over", self.at_most)):
-            if self.met or limit is None or self.observed is None:
-                continue
-            is_beyond = self.observed < limit if side == "under" else self.observed > limit
-            if is_beyond and text == self.text_of(limit):  # rounding would hide the miss
-                return f"just {side} {text}"
-        return text
+            return range_text(*self.bounds, self._measure.text)
+        return self.undecided or Check(self._measure, self.met, self.observed).figure
 
     @property
     def cell(self) -> str:
         """The observed value or its bounds, for a table that gives reasons elsewhere."""
         return number_text(None) if self.undecided and not self.bounds else self.observed_text
 
-    def text_of(self, value: float | None) -> str:
-        """Return a value of the metric with its unit."""
-        unit = names.unit_of(names.split(self.name)[1])
-        if unit == "share":
-            return share_text(value)
-        if unit == "number" or self.in_model_time is True:
-            return number_text(value)
-        if unit == "time":
-            return duration_text(value)
-        is_converted = self.declares_time_unit is True or value is None
-        return rate_text(value) if is_converted else f"{number_text(value)}/s"
+    @property
+    def unit(self) -> Unit:
+        """The unit of the metric, as if the run's times were seconds."""
+        return _UNITS.get(names.unit_of(names.split(self.name)[1]), "number")
+
+    @property
+    def _measure(self) -> Target:
+        """The metric with its limits and unit, but without words."""
+        unit = "number" if self.in_model_time is True and self.unit != "share" else self.unit
+        period, is_per_second = (self.start, self.until), self.declares_time_unit is not True
+        limits = self.at_least, self.at_most
+        return Target(
+            "", self.name, *limits, *period, "", "", unit, unit == "rate" and is_per_second
+        )
+
+
+def target_of(verdict: Verdict, clock: Clock | None = None) -> Target:
+    """Return the objective of a verdict, with its period on a clock."""
+    scope = period_of(verdict, clock or Clock())
+    return verdict._measure._replace(
+        name=verdict.objective, subject=subject_of(verdict), scope=scope
+    )
+
+
+def label_of(verdict: Verdict, clock: Clock | None = None) -> str:
+    """Return an objective as it reads in a sentence."""
+    target = target_of(verdict, clock)
+    return f"{target.subject} {target.condition_with('at least', 'at most')}"
+
+
+def subject_of(verdict: Verdict) -> str:
+    """Return the metric of an objective as it reads in a sentence."""
+    whose = f"{code(verdict.client)} " if verdict.client else ""
+    extent = "end-to-end " if verdict.metric.startswith(OF_JOURNEYS) else ""
+    return whose + extent + names.title(names.split(verdict.name)[1], verdict.quantity or LATENCY)
+
+
+def period_of(verdict: Verdict, clock: Clock) -> str:
+    """Return the words that follow the limits of an objective, with a leading space."""
+    edges = ("from", verdict.start), ("until", verdict.until)
+    text = number_text if verdict.in_model_time is True else clock.text
+    return "".join(f" {word} {text(time)}" for word, time in edges if time is not None)
 
 
 @once_per_run

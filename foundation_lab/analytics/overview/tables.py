@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 import numpy as np
 
-from foundation_lab.analytics.objectives.slos.table import label_of
+from foundation_lab.analytics.objectives.verdicts import label_of
 from foundation_lab.analytics.overview.faults import period_text
 from foundation_lab.analytics.overview.tracks import RESOURCE, STREAM
 from foundation_lab.documents.blocks import Section

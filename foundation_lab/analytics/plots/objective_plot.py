@@ -9,7 +9,6 @@ from foundation_lab.analytics.objectives.display import (
     headline_of,
     note_on_hidden,
     shown_places,
-    worst_text,
 )
 from foundation_lab.charts.drawing.canvas import Canvas, empty_chart
 from foundation_lab.charts.drawing.marks import Marker, Points, vertical_rule
@@ -81,7 +80,7 @@ def _points(cells: Mapping[int, Cell], factor: float, panel: int) -> Iterator[Po
                 [row for row, *_ in runs],
                 colour,
                 marker=marker,
-                labels=[worst_text(cell) if is_worst else "" for _, cell, _, is_worst in runs],
+                labels=[cell.figure if is_worst else "" for _, cell, _, is_worst in runs],
                 texts=[cell.target.text(value) for _, cell, value, _ in runs],
                 shows_values=False,
                 panel=panel,

@@ -109,23 +109,22 @@ def summarise_aggregates(aggregates: Aggregates) -> AggregateSummary:
         >>> summarise_aggregates(lab.aggregate("first_run", until=1)).requests.started
         57
     """
-    frames = _Frames(aggregates.occurrences(), aggregates.labels(), aggregates.frame())
     total, by_client = requests_of(aggregates)
     return AggregateSummary(
-        run=run_of(aggregates, *_horizon(aggregates)),
+        run=run_of(aggregates, *horizon_of(aggregates)),
         requests=total,
         clients=by_client,
-        services=_services(frames),
-        durations=_durations(frames),
+        services=counted_services(aggregates),
+        durations=counted_durations(aggregates),
         objectives=objectives_of_totals(aggregates.facts, by_client, total),
-        failures=_failures(frames),
+        failures=counted_errors(aggregates),
         events=aggregates.counts,
     )
 
 
 def requests_of(aggregates: Aggregates) -> tuple[Client, tuple[Client, ...]]:
     """Return the requests of all clients together and of each, without using a data frame."""
-    horizon, of_clients = _horizon(aggregates), from_aggregates.counted_requests(aggregates)
+    horizon, of_clients = horizon_of(aggregates), from_aggregates.counted_requests(aggregates)
     if not of_clients:
         return idle(TOTAL, horizon[1] - horizon[0]), ()
     last_end = from_aggregates.last_end(aggregates, from_aggregates.REQUESTS)
@@ -135,7 +134,7 @@ def requests_of(aggregates: Aggregates) -> tuple[Client, tuple[Client, ...]]:
 
 def counted_stream(aggregates: Aggregates, name: str, work: CountedWork) -> tuple[Client, Sample]:
     """Return the figures of one stream, and the durations of its successes."""
-    client = _counted_client(name, [work], _horizon(aggregates))
+    client = _counted_client(name, [work], horizon_of(aggregates))
     return client, from_aggregates.sample_of(work.durations)
 
 
@@ -164,11 +163,10 @@ def _counted_client(
 
 
 class _Frames(NamedTuple):
-    """The three data frames of a run's aggregates."""
+    """Two dataframes of a run's aggregates."""
 
     occurrences: pl.DataFrame
     labels: pl.DataFrame
-    measurements: pl.DataFrame
 
     def kinds(self, event: type[Event]) -> Counter[tuple[str, str]]:
         """Return the number of events by service and value of the field `kind`."""
@@ -177,15 +175,17 @@ class _Frames(NamedTuple):
         return Counter({(service, kind): count for service, kind, count in rows})
 
 
-def _horizon(aggregates: Aggregates) -> tuple[float, float]:
+def horizon_of(aggregates: Aggregates) -> tuple[float, float]:
+    """Return the start and the end of the run."""
     until = aggregates.facts.until
     groups = [group for event in aggregates.counts for group in aggregates.groups(event)]
     begin = min(aggregates.facts.since, min((each.first for each in groups), default=until))
     return begin, max([until, *(each.last for each in groups)])
 
 
-def _services(frames: _Frames) -> tuple[CountedService, ...]:
-    e = events.service
+def counted_services(aggregates: Aggregates) -> tuple[CountedService, ...]:
+    """Return the services that started, in that order."""
+    e, frames = events.service, _Frames(aggregates.occurrences(), aggregates.labels())
     started, restarted = frames.kinds(e.Started), frames.kinds(e.Restarted)
     emitted: dict[str, dict[str, int]] = {}
     for event, service, count in frames.occurrences.select("event", "service", "count").iter_rows():
@@ -215,8 +215,9 @@ def _services(frames: _Frames) -> tuple[CountedService, ...]:
     )
 
 
-def _durations(frames: _Frames) -> tuple[CountedDuration, ...]:
-    timed = frames.measurements.filter(
+def counted_durations(aggregates: Aggregates) -> tuple[CountedDuration, ...]:
+    """Return all durations except those of requests, faults and alerts."""
+    timed = aggregates.frame().filter(
         (pl.col("unit") == "s") & (pl.col("count") > 0) & pl.col("service").is_not_null()
     )
     return tuple(
@@ -226,8 +227,9 @@ def _durations(frames: _Frames) -> tuple[CountedDuration, ...]:
     )
 
 
-def _failures(frames: _Frames) -> tuple[CountedError, ...]:
-    named = frames.labels.filter(pl.col("field").is_in(ERROR_FIELDS))
+def counted_errors(aggregates: Aggregates) -> tuple[CountedError, ...]:
+    """Return the errors, the most frequent first."""
+    named = aggregates.labels().filter(pl.col("field").is_in(ERROR_FIELDS))
     alike = named.sort("count", "event", "service", "value", descending=[True, False, False, False])
     columns = alike.select("event", "service", "value", "count")
     return tuple(CountedError(*row) for row in columns.iter_rows())

@@ -9,7 +9,8 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from foundation_lab.analytics.description import Description, tabulate
-from foundation_lab.analytics.objectives.slos.numbers import budget_table, limits_table
+from foundation_lab.analytics.objectives.run_verdicts import budget_table, table_of
+from foundation_lab.analytics.objectives.verdicts import objectives
 from foundation_lab.analytics.run_tables import agents, imports, incidents, periods, simpy_models
 from foundation_lab.analytics.run_tables.failures import Failure, failures
 from foundation_lab.analytics.run_tables.measures import summaries
@@ -130,6 +131,10 @@ PLAIN_SOURCES: Final = {
 """The tables whose dataframes have the same rows and columns."""
 
 
+def _objectives(recording: Recording) -> Table:
+    return table_of(objectives(recording), recording.clock).card.table
+
+
 def _clients(recording: Recording) -> Table:
     total, clients = requests_in(recording)
     rows = (*clients, total) if len(clients) > 1 else clients
@@ -176,7 +181,7 @@ def _events(recording: Recording) -> Table:
 
 
 _SOURCES: Final = PLAIN_SOURCES | {
-    "objectives": Source("Objectives", limits_table),
+    "objectives": Source("Objectives", _objectives),
     "clients": Source(Client.about.title, _clients),
     "streams": source_of(periods.Period, periods.totals, _STREAMS),
     "periods": Source(periods.Period.about.title, _periods),

@@ -11,7 +11,7 @@ from rich.table import Table
 from rich.text import Text
 
 from foundation_lab.analytics.objectives.judge import TOO_LONG, stood_still
-from foundation_lab.analytics.objectives.slos.table import (
+from foundation_lab.analytics.objectives.run_verdicts import (
     table_of,
 )
 from foundation_lab.analytics.run_tables.summary import lazy_summary

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from typing import TYPE_CHECKING, Final
 
-from foundation_lab.analytics.objectives.slos.table import label_of
+from foundation_lab.analytics.objectives.verdicts import label_of
 from foundation_lab.units.formatting import count_text
 
 if TYPE_CHECKING:

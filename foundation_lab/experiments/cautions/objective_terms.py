@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from foundation_lab.analytics.objectives.slos.table import on_directions
+from foundation_lab.analytics.objectives.run_verdicts import on_directions
 from foundation_lab.prose import sentence
 
 if TYPE_CHECKING:

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final
 import msgspec
 
 from foundation_lab.analytics.objectives.judge import Judgement
-from foundation_lab.analytics.objectives.slos.checks import check_of
+from foundation_lab.analytics.objectives.run_verdicts import check_of
 from foundation_lab.analytics.objectives.table import Check, ObjectiveTable, Setting, Target, Unit
 from foundation_lab.analytics.objectives.verdicts import Verdict
 from foundation_lab.experiments.comparison.parameters import varied
@@ -32,13 +32,13 @@ _UNITS: Final[dict[str, Unit]] = {"s": "seconds", "1/s": "rate", "%": "share", "
 
 def table_of(results: Results) -> ObjectiveTable:
     """Combine the verdicts that the runs already hold with those on the limits."""
-    in_model_time = any(run.has_unknown_unit for run in results._outcomes)
+    clock = {
+        "in_model_time": any(run.has_unknown_unit for run in results._outcomes),
+        "declares_time_unit": any(run.time_unit for run in results._outcomes),
+    }
 
     def checks(run: Outcome) -> list[Check]:
-        of_limits = (
-            _check(limit, metric, run, in_model_time=in_model_time)
-            for limit, metric in results._limited
-        )
+        of_limits = (_check(limit, metric, run, clock) for limit, metric in results._limited)
         found = [*(check_of(each, _clock_for(each, run)) for each in run.verdicts), *of_limits]
         return list(map(_unless_met, found)) if results.interrupted else found
 
@@ -51,10 +51,7 @@ def table_of(results: Results) -> ObjectiveTable:
         )
         for place, runs in enumerate(results.runs)
     ]
-    limits = [
-        _check(limit, metric, None, in_model_time=in_model_time).target
-        for limit, metric in results._limited
-    ]
+    limits = [_check(limit, metric, None, clock).target for limit, metric in results._limited]
     return ObjectiveTable(settings, limits)
 
 
@@ -105,7 +102,7 @@ def on_close_calls(results: Results) -> list[str]:
     return [Note(doubt, "keep events for exact values")]
 
 
-def _check(limit: Limit, metric: Metric, run: Outcome | None, *, in_model_time: bool) -> Check:
+def _check(limit: Limit, metric: Metric, run: Outcome | None, clock: dict[str, bool]) -> Check:
     """Return the verdict on a limit. One that a model could declare reads as that objective."""
     bounds = limit._bounds
     judgement = Judgement(met=False) if run is None else limit.judge(metric, run)
@@ -117,7 +114,7 @@ def _check(limit: Limit, metric: Metric, run: Outcome | None, *, in_model_time: 
             verdict = msgspec.structs.replace(verdict, bounds=figure.bounds)
         if not metric.has_outcomes:
             verdict = msgspec.structs.replace(verdict, quantity=metric.quantity)
-        return check_of(msgspec.structs.replace(verdict, in_model_time=in_model_time))
+        return check_of(msgspec.structs.replace(verdict, **clock))
     name, unit = limit.text(metric), _UNITS[metric.unit]
     target = Target(name, limit.metric, *bounds, None, None, code(limit.metric), "", unit)
     observed = None if judgement.observed is None else float(judgement.observed)

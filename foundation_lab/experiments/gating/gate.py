@@ -17,7 +17,7 @@ import polars as pl
 from foundation_lab._interface.suggestions import explains_options
 from foundation_lab.analytics.display import Redirecting
 from foundation_lab.analytics.objectives.judge import TOO_LONG, Reading, objection
-from foundation_lab.analytics.objectives.slos.table import label_of
+from foundation_lab.analytics.objectives.verdicts import label_of
 from foundation_lab.analytics.streams.account import ONLY_SUCCESSFUL
 from foundation_lab.documents.blocks import Listing
 from foundation_lab.documents.card import Card

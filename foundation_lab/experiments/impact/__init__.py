@@ -1,10 +1,10 @@
-"""Presents the effects of the faults in a run.
+"""`lab.impact`, which measures the effect of each fault by rerunning a model without it.
 
-Start with `table`, which lays out the fault table computed by `fault_effects.fault_table`.
+Start with `api`. The comparison of two runs is in `analytics.fault_effects`.
 
-- `wording`: its headline, labels and notes.
-- `ranking`: chooses the row and the metric of the headline.
-- `culprits`: finds which of several faults harmed each stream.
-- `report_data`: the fault data that a report needs.
-- `result`, `effect`: the result of `lab.impact`, and its entry for each fault.
+- `counterfactuals`: the reruns.
+- `culprits`, `violations`: which faults harmed each stream, and which broke an invariant.
+- `result`, `effect`: the result, and its entry for each fault.
+- `table`, `wording`, `ranking`: its table and sentences, and the row that the headline is about.
+- `chart`: its plot.
 """

@@ -14,7 +14,7 @@ from foundation_lab.analytics.fault_effects.counterfactual import (
     Finding,
 )
 from foundation_lab.analytics.fault_effects.episodes import Episode
-from foundation_lab.analytics.objectives.slos.error_budget import splits_of
+from foundation_lab.analytics.objectives.error_budget import splits_of
 from foundation_lab.errors import DoubtfulUserWarning, warn
 from foundation_lab.experiments.impact.counterfactuals import (
     counterfactual_without,

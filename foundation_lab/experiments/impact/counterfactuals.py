@@ -10,7 +10,7 @@ from foundation_lab.analytics.changes.steps import Side
 from foundation_lab.analytics.changes.violations import kept_rules
 from foundation_lab.analytics.fault_effects.counterfactual import Counterfactual
 from foundation_lab.analytics.fault_effects.reactions import reactions_of
-from foundation_lab.analytics.objectives.slos.error_budget import bad_shares
+from foundation_lab.analytics.objectives.error_budget import bad_shares
 from foundation_lab.analytics.streams.end_to_end import derived_work
 from foundation_lab.analytics.streams.ledger import ledger_of
 from foundation_lab.errors import InvalidRecording, ignoring_warnings

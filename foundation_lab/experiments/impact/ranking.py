@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 
 from foundation_lab.analytics.changes.changed_metrics import Move, Row
 from foundation_lab.analytics.changes.ranking import Concern, concern_of, most_work_affected
-from foundation_lab.analytics.objectives.slos.error_budget import budget_of, overspending
+from foundation_lab.analytics.objectives.error_budget import budget_of, overspending
 from foundation_lab.analytics.objectives.verdicts import objectives
 from foundation_lab.analytics.streams.end_to_end import is_derived
 from foundation_lab.recording.objectives import names

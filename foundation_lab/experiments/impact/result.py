@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field, replace
 from functools import cached_property
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 import polars as pl
 
@@ -15,26 +15,34 @@ from foundation_lab.analytics.fault_effects.fault_table import (
     fault_rows,
     with_recovery_of,
 )
-from foundation_lab.analytics.objectives.slos.error_budget import Split
-from foundation_lab.analytics.objectives.slos.numbers import budget_table
+from foundation_lab.analytics.objectives.error_budget import Split
+from foundation_lab.analytics.objectives.run_verdicts import budget_table
 from foundation_lab.analytics.objectives.verdicts import Verdict
 from foundation_lab.analytics.run_tables.frames import frame_of_table
-from foundation_lab.analytics.tabular import Tabular
 from foundation_lab.documents.card import Card
+from foundation_lab.documents.result import Result
 from foundation_lab.experiments.impact.culprits import Culprits
 from foundation_lab.experiments.impact.effect import Effect
-from foundation_lab.experiments.impact.table import fault_card, fault_frame, reaction_lines
+from foundation_lab.experiments.impact.table import (
+    fault_card,
+    fault_frame,
+    fault_sheet,
+    reaction_lines,
+)
 from foundation_lab.experiments.impact.violations import (
     Violation,
     rules_violated_by,
     with_violations,
 )
-from foundation_lab.prose import sentence
 from foundation_lab.recording.advisories import advisories_on
 from foundation_lab.recording.failures.cautions import cautions_on_failures
 from foundation_lab.recording.overview import cautions_on_run
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.time_units import formatter_of
+
+if TYPE_CHECKING:
+    from foundation_lab.charts.drawing.chart import Chart
+    from foundation_lab.documents.blocks import Block
 
 _COLUMNS: Final = {
     "fault": pl.String,
@@ -54,12 +62,15 @@ _COLUMNS: Final = {
 
 
 @dataclass(frozen=True, eq=False)
-class Impact(Tabular):
+class Impact(Result):
     """The result of `lab.impact`, with the measured effect of each fault.
 
     It displays as a headline and a table of the faults that harmed each stream, and `plot` draws
     it. Use `table` for the metrics of each affected stream, `frame` for one row per fault, and
     `error_budget` for each fault's share of the objectives' error budgets.
+
+    Its `headline` is about the gravest row of `table`. A violated invariant comes first, then a
+    missed objective, then lost work or a lasting backlog, then other harm.
 
     Attributes:
         recording: The run that was measured.
@@ -73,20 +84,6 @@ class Impact(Tabular):
     caution: str = ""
     _splits: dict[Verdict, Split] = field(default_factory=dict, kw_only=True)
     _violations: tuple[Violation, ...] = field(default=(), kw_only=True)
-
-    @property
-    def headline(self) -> str:
-        """A one-sentence summary of the gravest row of `table`, naming the faults that caused it.
-
-        A violated invariant comes first, then a missed objective, then lost work or a lasting
-        backlog, then other harm.
-        """
-        return self._card.headline
-
-    @property
-    def cautions(self) -> tuple[str, ...]:
-        """Caveats that apply to this result, one sentence each."""
-        return tuple(map(sentence, self._card.cautions))
 
     @property
     def table(self) -> pl.DataFrame:
@@ -110,9 +107,7 @@ class Impact(Tabular):
           contribution of each overlapping fault.
         - `violates`: the invariants that hold in a rerun without the fault, but not with it.
         """
-        return fault_frame(
-            with_violations([*self._joint_rows, *self._added_rows], self._violations)
-        )
+        return fault_frame(self._rows)
 
     @property
     def frame(self) -> pl.DataFrame:
@@ -166,8 +161,9 @@ class Impact(Tabular):
         return [(row, culprits.row_for(row)) for row in fault_rows(joint, "no faults")]
 
     @property
-    def _joint_rows(self) -> list[FaultRow]:
-        return [with_recovery_of(own, row) for row, own in self._attributed]
+    def _rows(self) -> list[FaultRow]:
+        joint = [with_recovery_of(own, row) for row, own in self._attributed]
+        return with_violations([*joint, *self._added_rows], self._violations)
 
     @cached_property
     def _added_rows(self) -> list[FaultRow]:
@@ -196,11 +192,17 @@ class Impact(Tabular):
         findings, advisories = [*card.findings, *reactions], advisories_on(self.recording)
         return replace(card, findings=findings, cautions=cautions, advisories=advisories)
 
-    def __repr__(self) -> str:
-        return self._card.text()
+    @property
+    def _title(self) -> str:
+        return "Fault impact"
 
-    def _repr_html_(self) -> str:
-        return self._card.html()
+    def _blocks(self) -> list[Block]:
+        return [*self._card.blocks(), fault_sheet(self.recording, self._rows, "fault impact")]
+
+    def _chart(self) -> Chart:
+        from foundation_lab.experiments.impact.chart import impact_chart  # noqa: PLC0415  (slow to load)
+
+        return impact_chart(self)
 
 
 def _row(effect: Effect, violations: tuple[Violation, ...]) -> tuple[Any, ...]:

@@ -1,8 +1,10 @@
-"""The fault table as a card and as a dataframe."""
+"""The fault table as a card, a dataframe and a sheet."""
 
 from __future__ import annotations
 
+import re
 from collections import Counter
+from itertools import pairwise
 from typing import TYPE_CHECKING, Any, Final
 
 import polars as pl
@@ -13,21 +15,20 @@ from foundation_lab.analytics.explore.wording.unfinished import Leftover, on_cut
 from foundation_lab.analytics.fault_effects.fault_table import new_streams
 from foundation_lab.analytics.fault_effects.ignored_failures import clearly_more, failed_calls
 from foundation_lab.documents.card import Card
-from foundation_lab.documents.cells import Strong
-from foundation_lab.documents.layout import TextTable
+from foundation_lab.documents.cells import Change, Strong
+from foundation_lab.documents.table import Column, Table
 from foundation_lab.experiments.impact import wording
 from foundation_lab.experiments.impact.ranking import leading_row
 from foundation_lab.measures.items import ROUNDING
 from foundation_lab.measures.metrics import ADDED, KEY_PERCENTILES, UNITS
 from foundation_lab.measures.open_figures import (
     bounds_of,
-    change_text,
     with_bounds,
     without_open,
 )
 from foundation_lab.prose import plain, sentence
 from foundation_lab.recording.time_units import formatter_of
-from foundation_lab.units.values import COUNT, Formatter
+from foundation_lab.units.values import COUNT, TEXT, TIME, Formatter
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -44,17 +45,14 @@ _MOST_ROWS: Final = 12
 
 _MOST_REACTIONS: Final = 4
 
-_IN_FRAME: Final = {"count": "count"} | {
-    name: name for name in ("failed", "stuck", *_SHOWN, "throughput")
-}
-"""The field of `Metrics` behind each pair of columns."""
+_IN_FRAME: Final = ("count", "failed", "stuck", *_SHOWN, "throughput")
 
 _SCHEMA: Final[dict[str, Any]] = {
     **dict.fromkeys(("fault", "stream"), pl.String),
     **dict.fromkeys(("start", "end"), pl.Float64),
     **{
-        f"{prefix}{column}": pl.Int64 if UNITS[metric] == COUNT else pl.Float64
-        for column, metric in _IN_FRAME.items()
+        f"{prefix}{metric}": pl.Int64 if UNITS[metric] == COUNT else pl.Float64
+        for metric in _IN_FRAME
         for prefix in ("baseline_", "")
     },
     "recovered_at": pl.Float64,
@@ -93,32 +91,34 @@ def fault_card(
     shown = _without_repetitions(rows)
     return Card(
         sentence(headline),
-        text_table(shown, write),
+        fault_table(shown, write),
         [*wording.scope(shown, len(rows) - len(shown)), f"seed {run.facts.seed}"],
         cautions,
         findings=lines,
     )
 
 
-def text_table(rows: Sequence[FaultRow], write: Formatter) -> TextTable:
-    """Return the rows as text. Each fault is named once, and degraded metrics are bold.
+def fault_table(rows: Sequence[FaultRow], write: Formatter) -> Table:
+    """Return the metrics without and with the faults. Those that degraded are bold.
 
     Throughput gets a column only if it degraded, since it otherwise mirrors the error rate.
     """
-    metrics = [*_SHOWN, "throughput"] if _shows_throughput(rows) else _SHOWN
-    numeric = [*map(column_label, metrics), "recovered at"]
-    has_violations = any(row.violates for row in rows)
-    of_rules = ["violates"] if has_violations else []
-    cells, previous = [], None
-    for row in rows:
-        group = row.faults, row.compared_with, row.is_isolated
-        name = "" if group == previous else plain(wording.label(row, write))
-        changes = [_change(row, metric, write) for metric in metrics]
-        rules = [_rules(row) if name else ""] if has_violations else []
-        cells.append([name, *rules, row.stream, *changes, wording.recovery(row, write)])
-        previous = group
+    metrics = list(_SHOWN)
+    if any("throughput" in row.degraded for row in rows):
+        metrics.append("throughput")
     heading = "during fault" if any(row.compared_with == "before" for row in rows) else "fault"
-    return TextTable([heading, *of_rules, "stream", *numeric], cells, numeric, is_grouped=True)
+    labels = [plain(wording.label(row, write)) for row in rows]
+    columns = [Column("fault", labels, TEXT, heading)]
+    if any(row.violates for row in rows):
+        is_first = [above != label for above, label in pairwise([None, *labels])]
+        rules = [_rules(row) if shows else "" for row, shows in zip(rows, is_first, strict=True)]
+        columns.append(Column("violates", rules, TEXT))
+    columns.append(Column("stream", [row.stream for row in rows], TEXT))
+    for name in metrics:
+        changes = [_change(row, name) for row in rows]
+        columns.append(Column(name, changes, UNITS[name], column_label(name)))
+    columns.append(Column("recovered_at", list(map(wording.recovery, rows)), TIME, "recovered at"))
+    return Table(columns, write, name="changes", is_grouped=True)
 
 
 def fault_frame(rows: Sequence[FaultRow]) -> pl.DataFrame:
@@ -127,6 +127,15 @@ def fault_frame(rows: Sequence[FaultRow]) -> pl.DataFrame:
     columns = {name: [row[place] for row in values] for place, name in enumerate(_SCHEMA)}
     certain = {name: without_open(column) for name, column in columns.items()}
     return with_bounds(pl.DataFrame(certain, _SCHEMA).fill_nan(None), columns)
+
+
+def fault_sheet(run: Recording, rows: Sequence[FaultRow], name: str = "impact") -> Table:
+    """Return `fault_frame` with its units, for a workbook."""
+    frame = fault_frame(rows)
+    metrics = {each: re.sub("^baseline_|_at_(least|most)$", "", each) for each in frame.columns}
+    units = {column: UNITS[metric] for column, metric in metrics.items() if metric in UNITS}
+    units |= dict.fromkeys(("start", "end", "recovered_at"), TIME)
+    return Table.of_frame(frame, units, write=formatter_of(run), name=name, is_displayed=False)
 
 
 def reaction_lines(findings: Sequence[Finding], write: Formatter) -> list[str]:
@@ -155,10 +164,6 @@ def _ignored_failures(run: Recording, findings: Sequence[Finding]) -> Counter[st
     return found
 
 
-def _shows_throughput(rows: Sequence[FaultRow]) -> bool:
-    return any("throughput" in row.degraded for row in rows)
-
-
 def _without_repetitions(rows: Sequence[FaultRow]) -> list[FaultRow]:
     shown, seen = [], set()
     for place, row in enumerate(rows):
@@ -169,10 +174,9 @@ def _without_repetitions(rows: Sequence[FaultRow]) -> list[FaultRow]:
     return shown
 
 
-def _change(row: FaultRow, metric: str, write: Formatter) -> str:
-    before, after = row.baseline.values[metric], row.metrics.values[metric]
-    text = change_text(before, after, UNITS[metric], write)
-    return Strong(text) if metric in row.degraded and not row.may_be_chance else text
+def _change(row: FaultRow, metric: str) -> Change:
+    is_degraded = metric in row.degraded and not row.may_be_chance
+    return Change(row.baseline.values[metric], row.metrics.values[metric], is_degraded)
 
 
 def _rules(row: FaultRow) -> str:
@@ -182,7 +186,7 @@ def _rules(row: FaultRow) -> str:
 
 def _values(row: FaultRow) -> list[Any]:
     sides = row.baseline, row.metrics
-    metrics = [getattr(side, metric) for metric in _IN_FRAME.values() for side in sides]
+    metrics = [getattr(side, metric) for metric in _IN_FRAME for side in sides]
     keys = [plain(wording.fault_name(row.faults)), row.stream, row.start, row.end]
     outcome = "violation" if row.violates else row.outcome
     rules = ", ".join(row.violates) or None

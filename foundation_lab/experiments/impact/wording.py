@@ -13,10 +13,10 @@ from foundation_lab.analytics.explore.wording.phrases import (
 from foundation_lab.analytics.fault_effects.episodes import overlapping
 from foundation_lab.analytics.fault_effects.reactions import FALLBACKS, OPENINGS
 from foundation_lab.analytics.streams.end_to_end import is_derived
-from foundation_lab.documents.cells import Strong
+from foundation_lab.documents.cells import Remarked, Strong
 from foundation_lab.experiments.impact.ranking import leading_metric
 from foundation_lab.measures.metrics import UNITS
-from foundation_lab.measures.open_figures import bounds_of, text_of
+from foundation_lab.measures.open_figures import bounds_of
 from foundation_lab.prose import code
 from foundation_lab.recording.fault_names import name_faults
 from foundation_lab.recording.work.kinds import KINDS
@@ -100,7 +100,7 @@ def label(row: FaultRow, write: Formatter) -> str:
     return f"{fault_name(row.faults)}, {_times(row.faults, write)}{added}"
 
 
-def recovery(row: FaultRow, write: Formatter) -> str:
+def recovery(row: FaultRow) -> str | float | Remarked:
     """Return the cell that shows how the degradation ended."""
     if row.outcome == "violation":
         return ""
@@ -110,7 +110,9 @@ def recovery(row: FaultRow, write: Formatter) -> str:
         return "inconclusive"
     if row.recovered_at is None:
         return Strong(row.outcome) if row.outcome == "not recovered" else row.outcome
-    return write.time(row.recovered_at) + (", partly" if row.outcome == "left stuck work" else "")
+    if row.outcome == "left stuck work":
+        return Remarked(row.recovered_at, ", partly")
+    return row.recovered_at
 
 
 def scope(rows: Sequence[FaultRow], omitted: int) -> list[str]:
@@ -176,7 +178,7 @@ def _caused(row: FaultRow, write: Formatter) -> str:
         verb = {0: "fail", metrics.failed: hang}.get(metrics.stuck, f"fail or {hang}")
         return f"caused {count_text(int(metrics.failed), noun)} to {verb}"
     before, after = (
-        text_of(getattr(side, metric), UNITS[metric], write) for side in (row.baseline, metrics)
+        write.value(getattr(side, metric), UNITS[metric]) for side in (row.baseline, metrics)
     )
     verb = "cut" if metric == "throughput" else "raised"
     return f"{verb} {_metric_of(row)} from {before} to {after}"

@@ -14,7 +14,7 @@ from foundation_lab.analytics.fault_effects.counterfactual import (
 )
 from foundation_lab.analytics.fault_effects.episodes import Episode, period_of
 from foundation_lab.analytics.fault_effects.fault_table import FaultRow, fault_rows
-from foundation_lab.analytics.objectives.slos.error_budget import Split
+from foundation_lab.analytics.objectives.error_budget import Split
 from foundation_lab.analytics.objectives.verdicts import Verdict
 from foundation_lab.experiments.impact.api import impact_for_report
 from foundation_lab.experiments.impact.counterfactuals import counterfactual_for_report

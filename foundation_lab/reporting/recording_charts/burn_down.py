@@ -7,12 +7,12 @@ from typing import TYPE_CHECKING, Final
 
 import numpy as np
 
+from foundation_lab.analytics.objectives.error_budget import budget_of, used_text
 from foundation_lab.analytics.objectives.indicators.items import (
     graded_work,
     period_of as covered_by,
 )
-from foundation_lab.analytics.objectives.slos.error_budget import budget_of, used_text
-from foundation_lab.analytics.objectives.slos.table import label_of, period_of, subject_of
+from foundation_lab.analytics.objectives.verdicts import label_of, period_of, subject_of
 from foundation_lab.analytics.run_tables.summary import lazy_summary
 from foundation_lab.charts.drawing.canvas import Canvas, empty_chart
 from foundation_lab.charts.drawing.chart import Axis, Chart

@@ -1,4 +1,4 @@
-"""Turns a table of settings and objectives whichever way fits the page."""
+"""Turns a table of settings and their figures whichever way fits the page; see `Table.can_turn`."""
 
 from __future__ import annotations
 
@@ -11,14 +11,14 @@ from foundation_lab.documents.layout import TextTable
 MOST_TURNED: Final = 2
 """Up to this many settings are columns, as in a before-and-after table."""
 
-_MOST_COLUMNS: Final = 8
-"""The objectives that fit side by side in a notebook cell, with wrapped headings."""
+_MOST_COLUMNS: Final = 9
+"""The columns of figures that fit side by side in a notebook cell, with wrapped headings."""
 
 _PRINTED_WIDTH: Final = 100
 """The width for `print`, which does not know its terminal."""
 
 _LEAST_FOR_NAMES: Final = 24
-"""The width to which the names of objectives may be wrapped, so that a table fits."""
+"""The width to which headings may be wrapped, so that a table fits."""
 
 
 @dataclass(frozen=True)
@@ -32,10 +32,12 @@ class Matrix(TextTable):
     upright: TextTable = field(default_factory=TextTable)
 
     @classmethod
-    def of(cls, upright: TextTable, objectives: int) -> Matrix:
+    def of(cls, upright: TextTable) -> Matrix:
         """Lay out a table that has a row for each setting."""
         settings = len(upright.rows)
-        is_turned = settings <= MOST_TURNED or objectives > max(_MOST_COLUMNS, settings)
+        figures = len(upright.numeric)
+        upright = TextTable(upright.headings, upright.rows)  # only text columns can be wrapped
+        is_turned = settings <= MOST_TURNED or figures > max(_MOST_COLUMNS, settings + 1)
         shown = _turned(upright, 0, settings) if is_turned else upright
         return cls(shown.headings, shown.rows, shown.numeric, upright=upright)
 

@@ -72,6 +72,10 @@ class Budget(NamedTuple):
     allowed: float
     bad: float
 
+    def used(self, share: float) -> float | None:
+        """Return a share of the work as a multiple of the budget, if the objective leaves one."""
+        return share / self.allowed if self.allowed > 0 else None
+
 
 def budget_of(verdict: Verdict) -> Budget | None:
     """Return the error budget of an objective that limits the share of bad work."""

@@ -1,1 +1,0 @@
-"""Applies objectives to a recording, and shows their verdicts and error budgets."""
