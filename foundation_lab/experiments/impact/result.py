@@ -61,7 +61,7 @@ _COLUMNS: Final = {
 }
 
 
-@dataclass(frozen=True, eq=False)
+@dataclass(frozen=True, eq=False, repr=False)
 class Impact(Result):
     """The result of `lab.impact`, with the measured effect of each fault.
 

@@ -68,7 +68,7 @@ def test_a_fault_from_the_start_needs_a_rerun():
 
 def test_a_fault_is_named_once_and_only_degraded_metrics_are_bold():
     faults = [fault(50, 100, target=name) for name in "abc"]
-    table = card_of(steady(DURING, clients=2), faults, steady(clients=2)).table
+    table = card_of(steady(DURING, clients=2), faults, steady(clients=2)).table.layout()
     assert [isinstance(cell, Strong) for cell in table.rows[0][2:5]] == [False, True, True]
     assert table.text().splitlines() == [
         "  stream  error rate           p50           p99  recovered at",
@@ -150,7 +150,7 @@ def test_reactions_are_named_only_beside_harm(reaction, text):
     ],
 )
 def test_stray_failures_are_bold_only_if_a_rerun_confirms_them(failed, end, usual, is_bold):
-    table = card_of(steady(failed=failed), (fault(50, end),), usual).table
+    table = card_of(steady(failed=failed), (fault(50, end),), usual).table.layout()
     assert isinstance(table.rows[0][2], Strong) == is_bold
     assert ("during" in table.headings[0]) == (usual is None)
 

@@ -92,15 +92,19 @@ def test_a_batch_does_not_hide_the_waits_that_a_fault_adds(flooded):
 
 def test_a_report_uses_its_rerun_for_waits_too(flooded):
     table = budget_table(flooded, Evidence(flooded, may_call_function=True).faults.splits)
-    assert [row[-1] for row in table.rows if row[1] == "mail slowdown"] == [0, 0]
+    causes, used = table.columns[1].values, table.columns[-1].values
+    assert [own for cause, own in zip(causes, used, strict=True) if cause == "mail slowdown"] == [
+        0,
+        0,
+    ]
 
 
 @pytest.mark.parametrize("may_rerun", [True, False])
 def test_only_a_rerun_names_a_cause(may_rerun):
     run = run_with(("db", 40, 10))
     faults = Evidence(run, may_call_function=may_rerun).faults
-    assert ("by fault" in verdict_table(run, faults).card.table.headings) == may_rerun
-    assert len(budget_table(run, faults.splits).rows) == (3 if may_rerun else 1)
+    assert ("by fault" in verdict_table(run, faults).card.table.layout().headings) == may_rerun
+    assert len(budget_table(run, faults.splits)) == (3 if may_rerun else 1)
 
 
 def test_a_negative_remainder_is_displayed_with_its_sign():

@@ -46,7 +46,7 @@ def test_the_shares_add_up_to_the_budget_used():
     run = run_with((120.5, 30))
     verdicts = verdict_table(run, Evidence(run, may_call_function=True).faults)
     assert not verdicts.all_met
-    assert verdicts.card.table.rows[1][1:] == [
+    assert verdicts.card.table.layout().rows[1][1:] == [
         "59.5 %",
         "met",
         "81 %",
@@ -59,10 +59,12 @@ def test_only_a_limit_on_bad_work_has_a_budget():
     assert verdict_table(run) is None
     limits = {"at_most": {"p99": 1, "success": 1, "db.utilisation": 0.5}}
     verdicts = verdict_table(run.with_objectives(**limits))
-    assert (verdicts.all_met, len(verdicts.card.table.headings)) == (True, 3)
-    rows = verdict_table(
-        run.with_objectives(at_least={"success": 1, "web.success": 0.99})
-    ).card.table.rows
+    assert (verdicts.all_met, len(verdicts.card.table.layout().headings)) == (True, 3)
+    rows = (
+        verdict_table(run.with_objectives(at_least={"success": 1, "web.success": 0.99}))
+        .card.table.layout()
+        .rows
+    )
     assert [row[3] for row in rows] == ["no budget", "1,000 %"]
 
 
