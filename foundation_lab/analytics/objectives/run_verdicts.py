@@ -174,7 +174,7 @@ def _table(
         Column("verdict", [(str if each.met else Strong)(each.verdict) for each in verdicts], TEXT),
         Column("at least", [each.at_least for each in verdicts], units, is_displayed=False),
         Column("at most", [each.at_most for each in verdicts], units, is_displayed=False),
-        Column("undecided", [each.undecided for each in verdicts], TEXT, is_displayed=False),
+        Column("reason", [each.undecided for each in verdicts], TEXT, is_displayed=False),
     ]
     if any(used := [_Used(each) if each else "" for each in map(budget_of, verdicts)]):
         columns.append(Column("error budget used", used, SHARE))
