@@ -49,6 +49,9 @@ from foundation_lab.analytics.plots.parts import uncovered
 from foundation_lab.analytics.run_tables.frames import TABLE_OF_A_RUN
 from foundation_lab.analytics.runs import RUN, AcrossSeeds, require_runs, stacked
 from foundation_lab.analytics.subjects import TAKE_RUNS, in_model_time, refuse_several, unmixed
+from foundation_lab.analytics.traces.ids import full_id
+from foundation_lab.analytics.traces.sequence_rows import chart_of_request
+from foundation_lab.analytics.traces.waterfall import waterfall
 from foundation_lab.charts.drawing.canvas import empty_chart
 from foundation_lab.charts.drawing.chart import Chart
 from foundation_lab.charts.drawing.marks import Points
@@ -64,8 +67,6 @@ from foundation_lab.recording.work.kinds import REQUESTS, main_work
 from foundation_lab.reporting.recording_charts.comparison import comparison
 from foundation_lab.reporting.recording_charts.investigation_chart import investigation
 from foundation_lab.reporting.recording_charts.timelines import alert_history
-from foundation_lab.reporting.recording_charts.waterfall import waterfall
-from foundation_lab.reporting.sequence_diagram import chart_of_request
 from foundation_lab.telemetry import events
 from foundation_lab.units.clock import Clock
 
@@ -170,6 +171,7 @@ def _of_request(recording: object, request: Any, *, journey: bool) -> Chart:
         raise TypeError(f"{argument} needs a recording, got {type(recording).__name__}.")
     if journey:
         return waterfall(recording, request, journey=True)
+    request = full_id(recording, request)
     has_messages = events.coordination.MessageSent.event_name in recording.counts
     if has_messages and request not in recording.calls["correlation_id"]:
         return chart_of_request(recording, request)

@@ -17,8 +17,7 @@ from tests.reporting.chromium import CHROMIUM, FLAGS, FLAWS, NEEDS_CHROMIUM
 from tests.reporting.drawn import assert_near, scale_of
 from tests.reporting.overview.models import depot_run, tenants
 from tests.reporting.pages import ATTACK
-from tests.reporting.views.reading import opacities, parsed
-from tests.reporting.views.recordings import burst, shop
+from tests.reporting.views.recordings import burst
 from tests.reporting.worlds import imported_incident, incident, thirty_services
 
 pytestmark = NEEDS_CHROMIUM
@@ -85,37 +84,6 @@ def test_playback_plays_to_the_end_and_stops(page):
     assert page.get_by_role("button").inner_text() == "play"
 
 
-def test_dragging_selects_the_requests_that_the_filter_returns(page):
-    page.set_content(views.explore(incident()).page())
-    box = page.locator(".select").first.bounding_box()
-    page.mouse.move(box["x"] + box["width"] * 29 / 90, box["y"] + 20)
-    page.mouse.down()
-    page.mouse.move(box["x"] + box["width"] * 11 / 90, box["y"] + 20)
-    page.mouse.up()
-    code = page.locator(".filter").input_value()
-    requests = eval(code, {"recording": incident()})
-    assert "(10, 30," in code
-    assert page.locator(".count").inner_text().startswith(f"of {len(requests)}, of which 0 failed;")
-    first = page.locator("details:visible").first
-    first.locator("summary").press("Enter")
-    assert requests.sort("duration")["correlation_id"][-1] in first.inner_text()
-    page.get_by_label("failed only").check()
-    assert page.locator("details:visible").count() == 0
-
-
-def test_click_on_an_incident_selects_its_period(page, recordings):
-    recording = recordings["imported"]
-    found = lab.investigate(recording)
-    page.set_content(views.explore(recording).output())
-    whole = page.locator(".filter").input_value()
-    page.locator(".timeline button").first.press("Enter")
-    bounds = re.search(r"between\(([\d.]+), ([\d.]+)", page.locator(".filter").input_value())
-    assert tuple(map(float, bounds.groups())) == pytest.approx((found.start, found.end), abs=2)
-    assert page.locator(".timeline .chosen").count() == 2  # the row and its band
-    page.locator("u.chosen").click()
-    assert page.locator(".filter").input_value() == whole
-
-
 def test_click_on_an_incident_of_a_report_zooms_and_selects_its_requests(page, tmp_path):
     recording = formats.read_calls(
         incident().requests.select("time", "duration", "outcome"), unit="s"
@@ -126,64 +94,6 @@ def test_click_on_an_incident_of_a_report_zooms_and_selects_its_requests(page, t
     page.locator(".timeline button").first.press("Enter")
     assert page.locator("#overview").get_by_role("button").is_visible()
     assert page.locator(".count").inner_text() != whole
-
-
-def test_filter_shows_the_requests_that_its_line_of_python_returns(page):
-    recording = shop()
-    page.set_content(views.explore(recording).page())
-    panels = page.locator(".select svg")
-    whole = panels.evaluate_all("(all) => all.map((e) => e.innerHTML)")
-    for index in (2, 3, 5):
-        page.locator(".only").select_option(index=index)
-        rows = eval(page.locator(".filter").input_value(), {"recording": recording})
-        failed = (rows["outcome"] != "ok").sum()
-        counts = page.locator(".count").inner_text().partition(";")[0]
-        assert counts == f"of {len(rows)}, of which {failed} failed"
-        listed = page.locator("details:visible > small:last-child").all_text_contents()
-        assert {text.split()[-1] for text in listed} <= set(rows["correlation_id"])
-        assert len(listed) == 8
-
-    page.locator(".only").select_option(index=2)  # checkouts, which are the slowest
-    heat = parsed(panels.first.evaluate("(e) => e.outerHTML"))[0]
-    drawn = opacities(heat, "busy") > 0
-    everything = opacities(parsed(views.explore(recording).body).find(".//svg"), "busy") > 0
-    assert (drawn[:6] == everything[:6]).all()
-    assert (drawn[:6].any(), drawn[6:].any(), everything[6:].any()) == (True, False, True)
-    page.locator(".only").select_option(index=0)
-    assert panels.evaluate_all("(all) => all.map((e) => e.innerHTML)") == whole
-
-
-def long_trace():
-    """A request calls 30 services in turn, and each of these calls a database."""
-    rows = [("web", "r", None, 0.0, 3000.0, "ok")]
-    for n in range(30):
-        rows.append((f"s{n}", f"s{n}", "r", n / 10, 60.0 + n, "ok"))
-        rows.append((ATTACK, f"d{n}", f"s{n}", n / 10, 1.0, "ok" if n else "error"))
-    columns = ["service", "span", "parent", "start", "duration_ms", "outcome"]
-    return formats.read_calls(pl.DataFrame(rows, columns, orient="row").with_columns(trace=1))
-
-
-def test_script_draws_the_same_waterfall_as_python_and_its_rows_fold(page):
-    view = views.explore(long_trace())
-    drawn = """(all) => all.map((e) => [e.className, e.textContent,
-      e.style.cssText.replace(/\\s/g, ""),
-      ...[...e.querySelectorAll("i, b")].map((bar) => bar.tagName + bar.style.cssText)])"""
-    rows = page.locator(".call:visible")
-    page.set_content(view.body)
-    by_python = page.locator(".call, .fall span[style]").evaluate_all(drawn)
-    page.set_content(view.page())
-    assert page.locator(".call:visible, .fall span[style]").evaluate_all(drawn) == by_python
-
-    page.get_by_role("button", name="and 21 other calls").click()
-    assert (rows.count(), page.locator(".others").is_visible()) == (61, False)
-    page.get_by_role("button", name="s7", exact=True).press("Enter")
-    assert (rows.count(), page.locator(".others").inner_text()) == (60, "and 1 other call")
-    for count, is_open in ((1, "false"), (31, "true")):
-        page.get_by_role("button", name="web").click()
-        assert (rows.count(), rows.first.locator("button").get_attribute("aria-expanded")) == (
-            count,
-            is_open,
-        )
 
 
 def drag(panel, start, end):
@@ -245,21 +155,6 @@ def test_heat_map_shows_the_value_of_the_row_under_the_pointer(page, recordings)
     box = load.bounding_box()
     load.hover(position={"x": 0.6 * box["width"], "y": 6.5 / 20 * box["height"]})
     assert page.locator("output").inner_text().splitlines()[1] == "t06: 7/s"
-
-
-def test_explorer_says_when_it_lists_only_a_sample(page, recordings):
-    page.set_content(views.explore(recordings["five"]).page())
-    page.get_by_label("failed only").check()
-    assert "sample" in page.locator(".count").inner_text()
-    page.set_content(views.explore(recordings["many"].between(0, 0.06)).page())
-    assert "sample" not in page.locator(".count").inner_text()
-
-
-def test_outputs_of_a_notebook_do_not_share_their_selection(page):
-    page.set_content(2 * views.explore(incident()).output())
-    drag(page.locator(".select").first, 11 / 90, 29 / 90)
-    lines = [each.input_value() for each in page.locator(".filter").all()]
-    assert ["is_between" in line for line in lines] == [True, False]
 
 
 def test_charts_show_their_values_by_keyboard(page, tmp_path):

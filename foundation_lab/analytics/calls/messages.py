@@ -16,6 +16,7 @@ from foundation_lab.analytics.arguments import require_columns
 from foundation_lab.analytics.calls.traced_messages import traced_messages
 from foundation_lab.analytics.display import About, described
 from foundation_lab.analytics.frames import Frame, Rows, as_polars, require_recording
+from foundation_lab.analytics.traces.ids import full_id
 from foundation_lab.recording.inputs import opens_paths
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.sessions.table import TOO_LATE, sessions_of
@@ -68,7 +69,8 @@ def messages(
         recording: The recording.
         agent: Only messages from or to this agent, or these agents.
         request: Only the messages with this `correlation_id`, or of this session of
-            `Recording.sessions`; for a `message_id`, that message and all that it led to.
+            `Recording.sessions`; for a `message_id`, that message and all that it led to. An
+            unambiguous prefix of an id is enough.
         start: Only messages sent at or after this time, such as ``"5m"`` or ``"12:05"``.
         end: Only messages sent before this time.
 
@@ -97,6 +99,7 @@ def messages(
         ('coordinator', 'ada', 'handled')
     """
     require_recording(recording)
+    request = full_id(recording, request)
     start = None if start is None else recording.clock.seconds(start, "start")
     end = None if end is None else recording.clock.seconds(end, "end")
     if recording.facts.files and _FAMILY + "message_sent" not in recording.counts:

@@ -45,9 +45,9 @@ from foundation_lab.telemetry.pattern import StoredName
 
 if TYPE_CHECKING:
     from foundation_lab.analytics.explore.result import Analysis
+    from foundation_lab.analytics.traces.requests import Example
     from foundation_lab.investigation.searched_import import SearchedImport
     from foundation_lab.recording.recording import Recording
-    from foundation_lab.reporting.views.examples import Example
 
 MOST_EVENTS = 1_000_000
 """Above this many events, the calls of a simulation are sampled, which bounds a report's memory."""
@@ -246,7 +246,8 @@ class Evidence:
     @cached_property
     def examples(self) -> list[Example]:
         """Slow and failed requests with their calls, the slowest first."""
-        from foundation_lab.reporting.views.examples import EXAMPLES, chosen, examples, windows_of
+        from foundation_lab.analytics.traces.requests import examples
+        from foundation_lab.reporting.views.examples import EXAMPLES, chosen, windows_of
 
         if self.requests.is_empty():
             return []

@@ -18,9 +18,9 @@ from foundation_lab.reporting.findings.wording import Line, listed
 from foundation_lab.units.formatting import duration_text, joined, share_text
 
 if TYPE_CHECKING:
+    from foundation_lab.analytics.traces.requests import Example
     from foundation_lab.recording.work.kinds import Kind
     from foundation_lab.reporting.findings.evidence import Evidence
-    from foundation_lab.reporting.views.examples import Example
     from foundation_lab.units.clock import Clock
 
 USUAL_FAILURES: Final = 0.01

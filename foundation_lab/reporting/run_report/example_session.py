@@ -9,13 +9,12 @@ import msgspec
 
 from foundation_lab.analytics.calls.session_causes import Explanation
 from foundation_lab.analytics.calls.session_example import example_session, role_of
+from foundation_lab.analytics.traces.sequence_rows import rows_of, with_ending
 from foundation_lab.charts.drawing.chart import Chart
-from foundation_lab.charts.plotly.reading import from_plotly
+from foundation_lab.charts.shapes.sequence import Row, Sequence, places_of
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.sessions.labels import noun_for
 from foundation_lab.recording.texts.secrets import without_secrets
-from foundation_lab.reporting.sequence_diagram import traces_and_layout
-from foundation_lab.reporting.sequence_rows import Row, places_of, rows_of, with_ending
 
 _MOST_EVENTS: Final = 1_000_000
 """Finding the messages of a larger recording would double the time of its report."""
@@ -47,7 +46,7 @@ def example_of(recording: Recording) -> Example | None:
     rows, total = _rows(recording, found), session["messages"]
     if not any(row.messages for row in rows):
         return None
-    chart = from_plotly(*traces_and_layout(rows, "", ""))
+    chart = Sequence(rows).chart()
     saved = chart.margins.top - _ABOVE_NAMES
     margins = chart.margins._replace(top=_ABOVE_NAMES)
     chart = replace(chart, title="", notes=(), margins=margins, height=chart.height - saved)

@@ -76,15 +76,10 @@ def services(request: Request) -> Iterator[Section]:
 
 def request_explorer(request: Request) -> Iterator[Section]:
     """Yield the slow and the failed requests with their calls."""
-    from foundation_lab.reporting.views.filters import Filters, filters_of
-    from foundation_lab.reporting.views.latencies import explore_of
+    from foundation_lab.reporting.views.latencies import explorer_in_report
 
-    run, evidence = request.run, request.evidence
-    if evidence.requests.is_empty():
-        return
-    filters = filters_of(run, evidence.requests) if evidence.weight == 1 else Filters()
-    view = explore_of(run, evidence.requests, evidence.examples, filters, is_in_report=True)
-    yield _of_view("explore", "Request explorer", view)
+    if not request.evidence.requests.is_empty():
+        yield _of_view("explore", "Request explorer", explorer_in_report(request.evidence))
 
 
 def example_session(request: Request) -> Iterator[Section]:

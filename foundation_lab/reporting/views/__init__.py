@@ -9,7 +9,7 @@ single script, ``templates/view.js``, adds the slider, selection and theming. Re
 the same fragments. Start with `view`.
 
 - `services`: the playback view, with data from `activity`.
-- `latencies`: the latency explorer, built from `filters`, `examples`, `listing` and `waterfalls`.
+- `latencies`: the latency explorer, built from `filters`, `examples` and `listing`.
 - `inline`: a chart in a report, with zoom and tooltips.
 - `live`: a running simulation, with data from `live_requests`.
 - `incidents`: the incident timeline.
@@ -19,9 +19,10 @@ Axes, areas and legends come from `charts.svg`.
 """
 
 from foundation_lab.documents.view import View
+from foundation_lab.recording.in_code import run_with_digest
 from foundation_lab.reporting.views.latencies import explore
 from foundation_lab.reporting.views.services import playback
 
-__all__ = ["View", "explore", "playback"]
+__all__ = ["View", "explore", "playback", "run_with_digest"]
 
 __dir__ = __all__.copy  # completion offers only these

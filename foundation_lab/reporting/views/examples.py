@@ -1,99 +1,41 @@
-"""Single requests with their calls, their critical path and their causes; `listing` draws them.
+"""Chooses the requests that the explorer lists, since a page cannot hold all of them.
 
-A view cannot hold all requests, so it holds examples. A change must keep that the slowest request
-of every window is among them: the list then begins with the true slowest of any selected period.
+The slowest request of every window is among them, also within each filter. The list therefore
+begins with the true slowest of any selected period.
 """
 
 from __future__ import annotations
 
-from collections import defaultdict
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import TYPE_CHECKING, Final
 
 import numpy as np
 import polars as pl
 
-from foundation_lab.analytics.calls.call_trees import add_inner_calls, by_parent, path_steps
-from foundation_lab.analytics.calls.groups import sessions_within
 from foundation_lab.charts.svg.time_axis import Windows
 from foundation_lab.measures.items import DECIMALS
-from foundation_lab.recording.backoffs import backoffs_within
-from foundation_lab.recording.call_roles import ends_of_waits, kinds_with_role
-from foundation_lab.recording.storage.row_numbers import NO_ROW
-from foundation_lab.recording.traces.attributes import attribute_texts, shown_calls, with_routes
-from foundation_lab.recording.traces.call_table import served_calls
-from foundation_lab.recording.traces.routes import OTHER
-from foundation_lab.recording.traces.trees import find_parents, or_null
-from foundation_lab.telemetry.pattern import StoredName, resolve
-from foundation_lab.units.formatting import duration_text
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Sequence
 
     from foundation_lab.charts.drawing.scales import Numbers
-    from foundation_lab.charts.svg.time_axis import Row
     from foundation_lab.recording.recording import Recording
 
-    _Children = dict[int | None, list[Row]]
-    """The calls by the `sequence` of their parent."""
-
-    _Retries = set[tuple[int | None, float]]
-    """The parent and the start of each attempt after the first."""
-
 EXAMPLES: Final = 100
-"""The number of requests that a view holds by default."""
-
-_MOST_WINDOWS: Final = 75
-"""Each window has one of the `EXAMPLES`; the others are the slowest of all, and failures."""
+"""The number of requests that a view holds by default, besides those of its filters."""
 
 SHOWN: Final = 8
 """The number of requests that are listed at a time."""
 
-MOST_ROWS: Final = 40
-"""The number of calls, and of causes, that a request shows; about one screen."""
+_MOST_WINDOWS: Final = 60
+"""As in the overview, so that a period selects the same requests in both. Each window has one of
+the `EXAMPLES`; the others are the slowest of all, and failures."""
 
 _WINDOWS_PER_FAILURE: Final = 3
 """This many windows share one failed example, which leaves room for the slowest of each window."""
 
-_NAMED_PLACES: Final = 2
-"""The places of a request's time that fit into its line."""
-
-_LEAST_PART: Final = 10
-"""A place is named only with more than this part, a tenth, of the time of the first one."""
-
-_ROUNDING: Final = 1e-9
-"""The seconds by which equal times may differ."""
-
-
-class Example(NamedTuple):
-    """A request, its calls with their `depth`, the steps of its critical path, and its causes."""
-
-    request: Row
-    calls: list[Row]
-    path: list[Row]
-    causes: list[Row]
-    has_outcome: bool = True
-
-    @property
-    def start(self) -> float:
-        """When the request started; without a duration, when it ended."""
-        return float(round(self.request["time"] - (self.request["duration"] or 0), DECIMALS))
-
-    @property
-    def spent(self) -> str:
-        """Where most of its time went: ``3.96 s waiting for db_pool, 469 ms in db``."""
-        seconds: dict[str, float] = defaultdict(float)
-        for step in self.path:
-            for place, time in _places_of(step):
-                seconds[place] += time
-
-        longest = sorted(seconds, key=lambda place: -seconds[place])[:_NAMED_PLACES]
-        least = max(seconds.values(), default=0) / _LEAST_PART
-        named = [place for place in longest if seconds[place] > least]
-        return ", ".join(f"{duration_text(seconds[place])} {place}" for place in named)
-
 
 def windows_of(recording: Recording) -> Windows:
-    """Return the windows of `explore`: few enough for each to have one of the `EXAMPLES`."""
+    """Return the windows of `explore`."""
     return Windows(recording._extent, recording.clock, _MOST_WINDOWS)
 
 
@@ -105,248 +47,43 @@ def starts_of(requests: pl.DataFrame) -> Numbers:
 
 def chosen(requests: pl.DataFrame, windows: Windows, most: int) -> pl.DataFrame:
     """Return the slowest requests, the slowest of each window, and failures of each kind."""
-    rows = requests.select(
-        "error",
-        "outcome",
-        duration=pl.col("duration").fill_null(0),
-        window=windows.of(starts_of(requests)),
-    ).with_row_index()
-    failed = rows.filter(pl.col("outcome") != "ok")
-    top = rows.top_k(most, by=["duration", "index"], reverse=[False, True])
-    slowest = top.sort(-pl.col("duration"), "index")["index"]
-
-    by_priority = [
-        slowest.head(SHOWN),
-        _slowest_by(rows, pl.col("window")),
-        _slowest_by(failed, pl.col("error")).head(SHOWN),
-        _slowest_by(failed, pl.col("window") // _WINDOWS_PER_FAILURE),
-        slowest,
-    ]
-    indices = pl.concat(by_priority).unique(maintain_order=True)
-    return requests[indices.head(most)]
+    return requests[Ranking(requests, windows).of_all()[:most]]
 
 
-def slowest_of(requests: pl.DataFrame, selections: Iterable[Numbers], count: int) -> Numbers:
-    """Return the positions of the `count` slowest requests and the slowest failure of each mask."""
-    order = np.argsort(-requests["duration"].fill_null(0).to_numpy(), kind="stable")
-    is_failed = (requests["outcome"] != "ok").fill_null(value=False).to_numpy()
-    ranked = (order[is_chosen[order]] for is_chosen in selections)
-    places = [part for own in ranked for part in (own[:count], own[is_failed[own]][:1])]
-    return np.unique(np.concatenate(places))
+class Ranking:
+    """Ranks requests by how much they deserve a place. Results are row numbers, the best first."""
+
+    def __init__(self, requests: pl.DataFrame, windows: Windows) -> None:
+        self._slowest = np.argsort(-requests["duration"].fill_null(0).to_numpy(), kind="stable")
+        self._window = windows.of(starts_of(requests))
+        self._has_failed = requests["outcome"].ne_missing("ok").to_numpy()
+        self._errors = requests["error"]
+
+    def of_all(self) -> Numbers:
+        """Return the slowest, the slowest of each window, failures of each kind, and the rest."""
+        slowest = self._slowest
+        failed = slowest[self._has_failed[slowest]]
+        by_error = failed[self._errors[failed].is_first_distinct().to_numpy()]
+        by_window = self._first_in_windows(slowest)
+        failures = self._first_in_windows(failed, _WINDOWS_PER_FAILURE)
+        return distinct(slowest[:SHOWN], by_window, by_error[:SHOWN], failures, slowest)
+
+    def of_filters(self, masks: Sequence[Numbers]) -> Numbers:
+        """Return the slowest of each filter in each window, and failures. Filters take turns."""
+        rows, turns = [np.zeros(0, int)], [np.zeros(0, int)]
+        for mask in masks:
+            own = self._slowest[mask[self._slowest]]
+            failures = self._first_in_windows(own[self._has_failed[own]], _WINDOWS_PER_FAILURE)
+            by_window = self._first_in_windows(own)
+            rows.append(distinct(own[:1], failures[:1], by_window, own[:SHOWN], failures))
+            turns.append(np.arange(len(rows[-1])))
+        return distinct(np.concatenate(rows)[np.concatenate(turns).argsort(kind="stable")])
+
+    def _first_in_windows(self, rows: Numbers, merged: int = 1) -> Numbers:
+        """Return the first of some rows in each group of `merged` windows."""
+        return rows[pl.Series(self._window[rows] // merged).is_first_distinct().to_numpy()]
 
 
-def examples(recording: Recording, requests: pl.DataFrame) -> list[Example]:
-    """Return some rows of `Recording.calls` with all that belongs to them, the slowest first."""
-    calls = shown_calls(recording, _with_inner_calls(recording, requests))
-    backoffs = backoffs_within(recording, calls).with_columns(
-        operation=pl.lit("backoff"), outcome=pl.lit("ok"), is_backoff=True
-    )
-    every = pl.concat([calls, sessions_within(recording, calls), backoffs], how="diagonal_relaxed")
-    children = by_parent(_with_queues(recording, every).sort("start", "sequence"))
-    callees = _only_callees(calls)
-    wrappers = kinds_with_role(recording, "client", "wrapper")
-    admissions = _admissions(recording, requests["correlation_id"])
-    is_imported = bool(recording.facts.files)
-    causes = {} if is_imported else _causes(recording, requests["sequence"].to_list())
-
-    routes = _routes_as_places(recording, calls) if is_imported else {}
-
-    found = []
-    for request in sorted(children[None], key=slowest_first):
-        admitted = admissions[request["correlation_id"]]
-        tree = in_tree_order(request, children)
-        retries = _retries(tree)
-        path = []
-        for step in path_steps(request, children):
-            place = _place(step, children, retries, callees, wrappers)
-            place = f"in {route}" if (route := routes.get(step["sequence"])) else place
-            path.append(step | {"place": place, "admissions": _within(step, admitted)})
-        own_causes = causes.get(request["sequence"], [])
-        found.append(Example(request, tree, path, own_causes))
-    return found
-
-
-def in_tree_order(request: Row, children: _Children) -> list[Row]:
-    """Return a call and all calls within it, each with its `depth`, and before its own calls."""
-    tree = []
-    waiting = [request | {"depth": 0}]
-    while waiting:
-        call = waiting.pop()
-        tree.append(call)
-        inner = children.get(call["sequence"], [])
-        waiting += [each | {"depth": call["depth"] + 1} for each in reversed(inner)]
-    return tree
-
-
-def slowest_first(request: Row) -> tuple[float, int]:
-    """Return the key by which examples are sorted."""
-    return -(request["duration"] or 0), request["sequence"]
-
-
-def _slowest_by(rows: pl.DataFrame, group: pl.Expr) -> pl.Series:
-    """Return the index of the slowest row of each group."""
-    slowest = pl.col("index").get(pl.col("duration").arg_max())
-    return rows.group_by(group, maintain_order=True).agg(slowest)["index"]
-
-
-# -- Calls -----------------------------------------------------------------------------------------
-
-
-def _with_inner_calls(recording: Recording, requests: pl.DataFrame) -> pl.DataFrame:
-    # Only attributes name peers, so a simulation without them needs no pass over all its calls.
-    is_plain = not recording.facts.files and attribute_texts(recording).is_empty()
-    calls = recording.calls if is_plain else served_calls(recording)
-    ids = requests["correlation_id"]
-    calls = calls if ids.has_nulls() else calls.filter(_is_in("correlation_id", ids))
-    if is_plain:
-        calls = calls.with_columns(caller=pl.col("service").gather(or_null(find_parents(calls))))
-    return add_inner_calls(calls.filter(_is_in("sequence", requests["sequence"])), calls)
-
-
-def _with_queues(recording: Recording, calls: pl.DataFrame) -> pl.DataFrame:
-    """Add `queued_until`: when a backend or server began to work on the call."""
-    is_own = _is_in("sequence", calls["sequence"])
-    waits = [
-        batch.filter(is_own)
-        for event in ("backend.served", "server.finished")
-        for batch in recording.batches(StoredName(resolve(event)), ["sequence", "wait"])
-    ]
-    in_queues = pl.concat(waits).rename({"wait": "in_queue"})
-    with_waits = calls.join(in_queues, on="sequence", how="left")
-    queued_until = pl.col("start") + pl.col("in_queue")
-    return with_waits.with_columns(queued_until=queued_until.fill_null(-np.inf))
-
-
-def _is_in(column: str, values: pl.Series) -> pl.Expr:
-    return pl.col(column).is_in(values.implode())
-
-
-def _only_callees(calls: pl.DataFrame) -> dict[str, str]:
-    """Return the callee of each service that always calls the same one."""
-    pairs = calls.drop_nulls("parent").select("caller", "service").unique()
-    return dict(pairs.unique("caller", keep="none").iter_rows())
-
-
-# -- Where the time went ---------------------------------------------------------------------------
-
-
-def _places_of(step: Row) -> list[tuple[str, float]]:
-    """Return the seconds of a step of the critical path in each queue, and those that remain."""
-    remaining = step["time"] - step["start"]
-    in_own_queue = max(step.get("queued_until", -np.inf) - step["start"], 0)
-    queues = [(step["service"], in_own_queue), *step["admissions"]]
-
-    places = []
-    for service, wait in queues:
-        seconds = min(wait, remaining)
-        places.append((f"in the queue of {service}", seconds))
-        remaining -= seconds
-    return [*places, (step["place"], remaining)]
-
-
-def _place(
-    step: Row, children: _Children, retries: _Retries, callees: dict[str, str], wrappers: list[str]
-) -> str:
-    """Return where a step was spent.
-
-    `callees` has the services that always call the same one, and `wrappers` the kinds of call that
-    do no work of their own.
-    """
-    name = step["service"]
-    inner = children.get(step["sequence"], [])
-    if step["kind"] == "connection":
-        return f"waiting for a connection of {name}"
-    if step.get("is_checkout") and step["wait"] is not None:
-        return f"waiting for a connection to {step['callee']}"
-
-    # A call that has not ended is not recorded, so the time seems to be its caller's own.
-    if step["kind"] in wrappers and step["outcome"] == "timeout" and not inner:
-        if name in callees:
-            return f"without an answer from {callees[name]}"
-        return f"until {name} timed out"
-
-    # Imported calls have no backoffs, but only the gaps before their retries.
-    if step.get("is_backoff") or (step["sequence"], step["time"]) in retries:
-        return "between retries"
-    return f"in {name}"
-
-
-def _routes_as_places(recording: Recording, calls: pl.DataFrame) -> dict[int, str | None]:
-    """Return the routes of calls if there is one service, often named after a file."""
-    if recording.calls["service"].n_unique() > 1 or calls["service"].n_unique() > 1:
-        return {}
-    own = with_routes(recording).filter(
-        _is_in("sequence", calls["sequence"]), pl.col("route") != OTHER
-    )
-    return dict(own.select("sequence", "route").iter_rows())
-
-
-def _retries(calls: list[Row]) -> _Retries:
-    attempts = (call for call in calls if call["kind"] == "retry")
-    return {(call["parent"], call["start"]) for call in attempts if (call["attempt"] or 0) > 1}
-
-
-def _admissions(recording: Recording, ids: pl.Series) -> dict[str | None, list[Row]]:
-    """Return the waits at limiters for each request."""
-    found: dict[str | None, list[Row]] = defaultdict(list)
-    is_own_wait = _is_in("correlation_id", ids) & (pl.col("wait") > 0)
-    for event in ends_of_waits(recording):
-        for batch in recording.batches(
-            StoredName(event), ["correlation_id", "time", "wait", "service_id"]
-        ):
-            for row in batch.filter(is_own_wait).to_dicts():
-                found[row["correlation_id"]].append(row)
-    return found
-
-
-def _within(step: Row, admissions: list[Row]) -> list[tuple[str, float]]:
-    """Return the limiters and seconds of the waits that lie within a step of the critical path."""
-    if step["kind"] in {"backend", "connection"}:  # they call nothing; the wait was beside them
-        return []
-    earliest = step["start"] - _ROUNDING
-    latest = step["time"] + _ROUNDING
-    waits = []
-    for admission in admissions:
-        end = admission["time"]
-        start = end - admission["wait"]
-        if earliest <= start and end <= latest:
-            waits.append((admission["service_id"], admission["wait"]))
-    return waits
-
-
-# -- Causes ----------------------------------------------------------------------------------------
-
-
-def _causes(recording: Recording, ends: list[int]) -> dict[int, list[Row]]:
-    """Return the last causes of several events, from the start of their request on."""
-    causes = pl.concat(batch["cause"] for batch in recording.batches(columns=["cause"]))
-    cause_of = np.append(causes.fill_null(NO_ROW).to_numpy(), NO_ROW)  # the last is its own cause
-    generations = [np.array(ends, np.int64)]
-    while len(generations) < MOST_ROWS:
-        generations.append(cause_of[generations[-1]])
-    events = _events(recording, np.unique(generations))
-
-    found = {}
-    for end, sequences in zip(ends, np.transpose(generations).tolist(), strict=True):
-        backwards = []
-        for sequence in sequences:
-            if sequence == NO_ROW:
-                break
-            backwards.append(events[sequence])
-            if events[sequence]["event"] == "foundation.request.started":
-                break
-        found[end] = backwards[::-1]
-    return found
-
-
-def _events(recording: Recording, sequences: Numbers) -> dict[int, Row]:
-    """Return some events by their `sequence`, with only one batch in memory at a time."""
-    events = {}
-    first = 0
-    for batch in recording.batches(columns=["sequence", "time", "event", "service"]):
-        end = first + len(batch)
-        in_batch = sequences[(first <= sequences) & (sequences < end)]
-        for row in batch[in_batch - first].to_dicts():
-            events[row["sequence"]] = row
-        first = end
-    return events
+def distinct(*parts: Numbers) -> Numbers:
+    """Return the row numbers in some arrays, each at its first place."""
+    return pl.Series(np.concatenate(parts)).unique(maintain_order=True).to_numpy()

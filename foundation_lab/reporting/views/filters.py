@@ -13,6 +13,7 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.recording.calls import SCHEMA, first_with_same_id
+from foundation_lab.recording.in_code import Code
 from foundation_lab.recording.texts.redaction import is_shown
 from foundation_lab.recording.traces.attribute_names import without_copies
 from foundation_lab.recording.traces.attributes import attribute_texts, with_routes
@@ -62,17 +63,14 @@ class Filters(NamedTuple):
     """The filters of a view.
 
     Attributes:
-        source: Python code that returns all requests, with the columns of the conditions;
-            empty if there is none.
+        source: A line of Python that returns all requests, with the columns of the conditions.
         offered: The filters; those of one group follow each other.
         note: A sentence on what has no filter, if anything.
-        imports: The statements that `source` needs.
     """
 
     source: str = ""
     offered: tuple[Filter, ...] = ()
     note: str = ""
-    imports: str = ""
 
 
 class _Candidate(NamedTuple):
@@ -82,14 +80,12 @@ class _Candidate(NamedTuple):
     value: Any
 
 
-def filters_of(
-    recording: Recording, requests: pl.DataFrame, variable: str = "recording"
-) -> Filters:
+def filters_of(recording: Recording, requests: pl.DataFrame, code: Code) -> Filters:
     """Return filters for `analytics.requests` of a recording's calls.
 
     Routes, services, called services and each attribute take turns. Each offers first the value
-    with the largest share of all time, of all requests or of all failures. The Python code
-    calls the recording `variable`.
+    with the largest share of all time, of all requests or of all failures. Their Python refers
+    to the recording by `code`.
     """
     is_small = len(requests) <= _MOST_FOR_ALL_KINDS
     # Most simulations have no attributes, and need no pass over all their events.
@@ -128,12 +124,13 @@ def filters_of(
 
     groups = list(dict.fromkeys([*_OWN_COLUMNS, None, *columns]))
     kept = sorted(candidates[:MOST_FILTERS], key=lambda each: groups.index(each.column))
-    offered = tuple(_filter(each, rows, recording, variable) for each in kept)
-    filters = Filters(f"{variable}.with_attributes()", offered, " ".join(notes))
-    if recording._requests["sequence"].equals(requests["sequence"]):
-        return filters
-    source = f"{variable}.with_attributes(analytics.requests({variable}.calls))"
-    return filters._replace(source=source, imports="from foundation_lab import analytics; ")
+    run = code.expression
+    offered = tuple(_filter(each, rows, recording, run) for each in kept)
+    source = f"{code.imports}{run}.with_attributes()"
+    if not recording._requests["sequence"].equals(requests["sequence"]):
+        imports = f"{code.imports}from foundation_lab import analytics; "
+        source = f"{imports}{run}.with_attributes(analytics.requests({run}.calls))"
+    return Filters(source, offered, " ".join(notes))
 
 
 def _can_group(column: pl.Series) -> bool:
@@ -192,14 +189,12 @@ def _of_callees(
     return [_Candidate(None, value) for value in ranked["value"] if value not in entries]
 
 
-def _filter(
-    candidate: _Candidate, rows: pl.DataFrame, recording: Recording, variable: str
-) -> Filter:
+def _filter(candidate: _Candidate, rows: pl.DataFrame, recording: Recording, run: str) -> Filter:
     column, value = candidate
     if column is None:
         calls = recording.calls.select("sequence", "correlation_id", "service")
         chosen = first_with_same_id(recording, rows, calls.filter(service=value)).is_not_null()
-        code = f"{variable}.calls.filter(service={value!r})['correlation_id'].implode()"
+        code = f"{run}.calls.filter(service={value!r})['correlation_id'].implode()"
         condition = f"rows['correlation_id'].is_in({code})"
     else:
         chosen = rows[column] == value

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import weakref
+from collections.abc import Collection
 from itertools import groupby
 from numbers import Integral
 from pathlib import Path
@@ -11,7 +13,6 @@ import numpy as np
 import polars as pl
 
 from foundation_lab import analytics
-from foundation_lab._user_code.variables import variable_of
 from foundation_lab.analytics.calls.recordings import Calls, as_recording
 from foundation_lab.analytics.streams.ledger import items_of
 from foundation_lab.charts.drawing.scales import Numbers, Scale, Tick
@@ -21,7 +22,7 @@ from foundation_lab.charts.svg.panels import area, cells, legend, settled, y_axi
 from foundation_lab.charts.svg.time_axis import Windows, fault_legend
 from foundation_lab.documents.view import View
 from foundation_lab.measures.items import DECIMALS, Items, State
-from foundation_lab.recording.dataframes import is_frame
+from foundation_lab.recording.in_code import Code, code_by_digest, code_for
 from foundation_lab.recording.inputs import opened
 from foundation_lab.recording.overview import sample_text
 from foundation_lab.recording.recording import Recording
@@ -30,21 +31,30 @@ from foundation_lab.reporting.findings.evidence import Evidence
 from foundation_lab.reporting.views.examples import (
     EXAMPLES,
     SHOWN,
-    Example,
-    chosen,
-    examples,
-    slowest_first,
-    slowest_of,
+    Ranking,
+    distinct,
     starts_of,
     windows_of,
 )
 from foundation_lab.reporting.views.filters import Filter, Filters, filters_of
 from foundation_lab.reporting.views.incidents import timeline
-from foundation_lab.reporting.views.listing import listing
+from foundation_lab.reporting.views.listing import Listing, examples_of, listing
 from foundation_lab.units.formatting import duration_text, share_text
 
-_ROOM: Final = 355_000
+_ROOM: Final = 345_000
 """The bytes of a notebook's output without script and styles; with them it stays below 400 kB."""
+
+_ROOM_IN_REPORT: Final = 190_000
+"""The rest of a report takes about as much again."""
+
+_MOST_NAMED: Final = 960
+"""The requests that are listed for the overview: one for each window of 16 streams."""
+
+_MOST_OF_FILTERS: Final = 800
+"""The requests that are listed for the sake of filters. Without its calls, each takes 80 bytes."""
+
+_CALLS_OF_FILTERS: Final = 5_000
+"""About this many of their calls are traced, which takes a few tenths of a second."""
 
 _ROOM_OF_EXAMPLE: Final = 3_000
 """The bytes that are added for each example that is asked for beyond the default number."""
@@ -80,10 +90,10 @@ _TICKS: Final = 5
 _LABEL_MARGIN: Final = 0.03
 """The share at each end of the axis in which a label would be cut off."""
 
-# Heights of pictures in pixels, which follow from ``view.css``.
+# Heights of pictures in pixels, which follow from ``explore.css``.
 _EXPLORE_HEIGHT: Final = 360  # without the list
 
-_NO_FILTERS: Final = Filters()
+_SCRIPTS: Final = ("incidents.js", "explore.js")
 
 
 def explore(recording: Calls | str | Path, requests: int = EXAMPLES) -> View:
@@ -95,19 +105,19 @@ def explore(recording: Calls | str | Path, requests: int = EXAMPLES) -> View:
     Python below the figure returns the same requests. There are at most 40 filters.
 
     Expand a request to see its calls, its critical path and, in simulations, the events that led to
-    its end. Click a call to fold the calls within it. The first row is always the slowest request
-    of a period, or of a filter in the whole recording. Other rows may skip requests, because the
-    view holds only some of them.
+    its end. Click a call to fold the calls within it. The first row is the slowest request that
+    started in the period and passes the filter, unless many filters leave no room for it. Other
+    rows may skip requests, because the view holds only some of them.
 
     The view takes less than 400 kB with the default number of requests. If their calls do not all
-    fit, the least important ones are left out, and the request says so. Calls are followed to a
-    depth of 100.
+    fit, the least important ones are left out. Each request says so, and has a line of Python
+    that draws it. Calls are followed to a depth of 100.
 
     Args:
         recording: A recording, simulated or imported, or a frame of calls as for
-            `lab.investigate`. The view of a frame has no line of Python.
+            `lab.investigate`.
         requests: How many requests the view contains: the slowest of all, the slowest of each
-            window of time, and failures of each kind. The slowest of each filter are added.
+            window of time, and failures of each kind. Those of each filter are added.
 
     Raises:
         TypeError: `recording` is neither a recording nor a frame.
@@ -119,8 +129,6 @@ def explore(recording: Calls | str | Path, requests: int = EXAMPLES) -> View:
         >>> views.explore(lab.run("slow_payments", until=2), requests=10)  # a notebook draws it
         Requests of slow_payments
     """
-    is_given_as_frame = is_frame(recording)
-    variable = variable_of(recording) if isinstance(recording, Recording) else None
     recording = as_recording(opened(recording))
     if not isinstance(requests, Integral) or requests < 1:
         raise ValueError(
@@ -128,87 +136,112 @@ def explore(recording: Calls | str | Path, requests: int = EXAMPLES) -> View:
         )
     rows = analytics.requests(recording.calls)
     if rows.is_empty():
-        return explore_of(recording, rows, [])
-    found = examples(recording, chosen(rows, windows_of(recording), int(requests)))
-    filters = filters_of(recording, rows, variable or "recording")
-    if is_given_as_frame:  # the line of Python reads a recording
-        filters = filters._replace(source="", imports="")
-    elif variable is None:
-        note = f"{filters.note} The code needs a variable named recording."
-        filters = filters._replace(note=note.strip())
-    evidence = Evidence(recording)
-    top = timeline(evidence, recording.clock, has_strip=True) if evidence.is_searched else None
-    stream = items_of(work_named(recording, REQUESTS.name))
-    return explore_of(recording, rows, found, filters, top, stream=stream)
-
-
-def explore_of(
-    recording: Recording,
-    requests: pl.DataFrame,
-    found: list[Example],
-    filters: Filters = _NO_FILTERS,
-    top: View | None = None,
-    *,
-    stream: Items | None = None,
-    is_in_report: bool = False,
-) -> View:
-    """Return `explore` for the `time`, `outcome` and `duration` of requests, and some examples.
-
-    With filters, the requests are whole rows of `Recording.calls`. `top` stands above the figure.
-    Without a filter, the figure shows the `stream`, which also has the unfinished requests.
-    A report has a picture of its own and readers without Python, so it gets only the list.
-    """
-    title = f"Requests of {recording.facts.name}"
-    if not found:
-        return View(title, "<p>No request ended in this recording.</p>", MESSAGE_HEIGHT)
-
-    room = _ROOM + _ROOM_OF_EXAMPLE * max(len(found) - EXAMPLES, 0)
-    listed = _with_slowest_of_filters(recording, requests, found, filters)
-    windows = windows_of(recording)
-    counts = _Counts(requests, windows, stream)
-    (total, failed, _), *_ = counts.totals([counts.every])
-    if is_in_report:
-        filters = filters._replace(source="", imports="", note="")
-    chart = "" if is_in_report else _chart(counts, windows, recording)
-    figure = chart + _controls(
-        filters, "Select" if is_in_report else "Drag over the figure, or select"
-    )
-    height = _EXPLORE_HEIGHT
-    if top is not None:
+        return View(_title(recording), "<p>No request ended in this recording.</p>", MESSAGE_HEIGHT)
+    code = code_for(recording)
+    filters = filters_of(recording, rows, code)
+    counts = _Counts(rows, windows_of(recording), items_of(work_named(recording, REQUESTS.name)))
+    figure = _chart(counts, recording)
+    figure += _controls(filters, "Drag over the figure, or select")
+    figure += '<input class="filter control" readonly="" aria-label="the selection in Python"/>'
+    height, evidence = _EXPLORE_HEIGHT, Evidence(recording)
+    if evidence.is_searched and (top := timeline(evidence, recording.clock, has_strip=True)):
         figure, height = top.body + figure, top.height + height
-    data = {
+
+    data = _data(recording, counts, filters, code)
+    data |= {"starts": _code_for_starts(rows, counts.windows), "source": filters.source}
+    for each, numbers in zip(filters.offered, data["filters"], strict=True):
+        numbers.update(_figure_of_filter(each, counts))
+    room = _ROOM + _ROOM_OF_EXAMPLE * max(requests - EXAMPLES, 0) - output_bytes(figure, data)
+    listed = _listed(recording, rows, filters, room, most=int(requests))
+    body = figure + _list(recording, rows, listed, filters)
+    view = View(_title(recording), body, height + listed.height, data | listed.data, _SCRIPTS)
+    weakref.finalize(view, id, recording)  # the code needs the recording as long as the view exists
+    return view
+
+
+def explorer_in_report(evidence: Evidence, named: Collection[str] = ()) -> View:
+    """Return the list of `explore`, with the requests whose ids the overview has `named`."""
+    recording, rows, is_large = evidence.recording, evidence.requests, evidence.weight > 1
+    code = code_by_digest(recording)
+    filters = Filters() if is_large else filters_of(recording, rows, code)._replace(note="")
+    controls = _controls(filters, "Select")
+    data = _data(recording, _Counts(rows, windows_of(recording), None), filters, code)
+    room = _ROOM_IN_REPORT - output_bytes(controls, data)
+    listed = _listed(recording, rows, filters, room, named=named, is_large=is_large)
+    body = controls + _list(recording, rows, listed, filters)
+    return View(_title(recording), body, listed.height, data | listed.data, _SCRIPTS)
+
+
+def _title(recording: Recording) -> str:
+    return f"Requests of {recording.facts.name}"
+
+
+def _data(recording: Recording, counts: _Counts, filters: Filters, code: Code) -> dict[str, Any]:
+    """Return what the script needs to count the requests of a selection."""
+    windows = counts.windows
+    every, *of_filters = (
+        {"total": each.started.tolist(), "failed": each.failed.tolist()}
+        for each in counts.totals([counts.every, *(each.chosen for each in filters.offered)])
+    )
+    return every | {
         "edges": [*windows.bounds[:-1].tolist(), recording._extent[1]],
         "clock": [windows.text(edge) for edge in windows.edges],
-        "total": total.tolist(),
-        "failed": failed.tolist(),
         "shown": SHOWN,
-        "starts": _code_for_starts(requests, windows),
-        "source": filters.source,
-        "imports": filters.imports,
-        "filters": _of_filters(filters, counts, requests, listed),
+        "filters": of_filters,
+        "failures": _words_for_failures(recording),
+        "run": code.imports + code.expression,
     }
 
-    failures = "failed"
-    if recording.facts.unknown_outcomes:
-        failures = "are known to have failed"
-        data["failures"] = failures
-        listed = [each._replace(has_outcome=False) for each in listed]
-    rows = listing(listed, windows, room - output_bytes(figure, data))
-    sample = sample_text(recording.facts)
-    longest_time = len(windows.text(windows.edges[-1]))
+
+def _words_for_failures(recording: Recording) -> str:
+    return "are known to have failed" if recording.facts.unknown_outcomes else "failed"
+
+
+def _listed(
+    recording: Recording,
+    requests: pl.DataFrame,
+    filters: Filters,
+    room: float,
+    *,
+    most: int = EXAMPLES,
+    named: Collection[str] = (),
+    is_large: bool = False,
+) -> Listing:
+    """Return the list of the `most` important requests, the `named` ones, and those of filters."""
+    masks = [each.chosen for each in filters.offered]
+    ranking = Ranking(requests, windows_of(recording))
+    main = ranking.of_all()[:most]
+    is_named = requests["correlation_id"].is_in(list(named)).fill_null(value=False)
+    # If room is short, the last ones lose their waterfalls, so the fastest of the named come last.
+    by_name = requests.with_row_index().filter(is_named).sort(-pl.col("duration"), "index")["index"]
+    needed = distinct(main[:SHOWN], by_name.to_numpy()[:_MOST_NAMED], main)
+    rows = distinct(needed, ranking.of_filters(masks)[:_MOST_OF_FILTERS])
+    count = len(needed)
+    if masks:
+        count += _CALLS_OF_FILTERS * len(requests) // len(recording.calls)
+    traced = examples_of(recording, requests[rows[:count]], is_large=is_large)
+    memberships = np.zeros(len(rows), np.int64)
+    for bit, mask in enumerate(masks):
+        memberships |= mask[rows].astype(np.int64) << bit
+    return listing(recording, requests[rows], traced, memberships, room)
+
+
+def _list(recording: Recording, requests: pl.DataFrame, listed: Listing, filters: Filters) -> str:
+    """Return the first requests between their heading and their legend."""
     heading = "Slowest requests" if requests["duration"].count() else "Some requests"
-    body = (
-        f"{figure}"
+    failed = requests["outcome"].ne_missing("ok").sum()
+    longest_time = len(recording.clock.text(recording._extent[1]))
+    sample = sample_text(recording.facts)
+    return (
         f'<p><b>{heading}</b> <span class="count" aria-live="polite">'
-        f"of {len(requests):,}, of which {failed.sum():,} {failures}</span></p>"
+        f"of {len(requests):,}, of which {failed:,} {_words_for_failures(recording)}</span></p>"
         f'<div class="requests" style="--time:{longest_time + 2}ch">'
         '<div class="heading"><span>started</span><span>took</span><span>outcome</span>'
-        f"<span>where the time went</span></div>{rows.html}</div>"
+        f"<span>where the time went</span></div>{listed.html}</div>"
         '<p class="soft">Thick bars are the critical path: what the request waited for. '
-        f"The list is drawn from {len(listed):,} slow or failed examples. {filters.note}"
-        f"{f' Counts are those of {sample}.' if sample else ''}</p>"
+        f"The list is drawn from {len(listed.data['requests']):,} slow or failed examples. "
+        f"{filters.note}{f' Counts are those of {sample}.' if sample else ''}</p>"
     )
-    return View(title, body, rows.height + height, data | rows.data, ("incidents.js", "explore.js"))
 
 
 def _code_for_starts(requests: pl.DataFrame, windows: Windows) -> str:
@@ -261,7 +294,7 @@ class _Counts:
 
     def __init__(self, requests: pl.DataFrame, windows: Windows, stream: Items | None) -> None:
         self.every = np.ones(len(requests), dtype=bool)
-        self._windows = windows
+        self.windows = windows
         self._items, self._order = (
             Items.of_rows(requests),
             starts_of(requests).argsort(kind="stable"),
@@ -278,7 +311,7 @@ class _Counts:
     def totals(self, choices: list[Numbers]) -> list[_Totals]:
         """Return the figures of each choice of requests."""
         streams = dict(enumerate(map(self.of, choices)))
-        figures = self._windows.measure(streams, *_Totals._fields)
+        figures = self.windows.measure(streams, *_Totals._fields)
         return [
             _Totals(count.astype(int), failed.astype(int), error_rate)
             for count, failed, error_rate in zip(*figures.values(), strict=True)
@@ -286,21 +319,22 @@ class _Counts:
 
     def shades(self, items: Items) -> Numbers:
         """Return the shade of each cell of the heat map, the top row first; 0 is empty."""
-        count = self._windows.count
-        cell = self._windows.of(items.start[items.has_latency])
+        count = self.windows.count
+        cell = self.windows.of(items.start[items.has_latency])
         if self.axis is not None:
             cell += _bins(items.latencies, self.axis, _HEAT_ROWS) * count
         counts = np.bincount(cell, minlength=_HEAT_ROWS * count)
         # The last window has another length, and would be paler or stronger with equal traffic.
-        rates = counts.reshape(_HEAT_ROWS, count) / np.diff(self._windows.edges)
+        rates = counts.reshape(_HEAT_ROWS, count) / np.diff(self.windows.edges)
         # With the root, rare slow requests stay distinguishable beside the many usual ones.
         strength = np.sqrt(rates / (rates.max() or 1))
         shades = np.ceil(settled(len(_SHADES) * strength)).astype(np.int64)
         return np.asarray(shades[::-1])  # in SVG, y grows downwards
 
 
-def _chart(counts: _Counts, windows: Windows, recording: Recording) -> str:
+def _chart(counts: _Counts, recording: Recording) -> str:
     """Return the heat map above the share that failed in each window, and their legend."""
+    windows = counts.windows
     latency_scale, heat_map = _heat(counts, windows)
     (error_rates,) = windows.measure({"": counts.stream}, "error_rate")["error_rate"]
     top_text, failures = _failures(error_rates)
@@ -361,12 +395,10 @@ def _controls(filters: Filters, prompt: str) -> str:
     only = (
         f'<label>only <select class="only"><option>all requests</option>{groups}</select></label>'
     )
-    hidden = "" if filters.source else ' type="hidden"'
     return (
         f'<div class="bar control">{prompt}<label>from <select></select>'
         "</label><label>to <select></select></label><button>all</button>"
         f'{only if groups else ""}<label><input type="checkbox"/> failed only</label></div>'
-        f'<input class="filter control"{hidden} readonly="" aria-label="the selection in Python"/>'
     )
 
 
@@ -375,46 +407,12 @@ def _option(each: Filter) -> str:
     return safe(f"{each.group}: {each.value}", _LONGEST_OPTION)
 
 
-def _with_slowest_of_filters(
-    recording: Recording, requests: pl.DataFrame, found: list[Example], filters: Filters
-) -> list[Example]:
-    if not filters.offered:
-        return found
-    count = min(EXAMPLES // len(filters.offered), SHOWN)
-    places = slowest_of(requests, (each.chosen for each in filters.offered), count)
-    known = [example.request["sequence"] for example in found]
-    missing = requests[places].filter(~pl.col("sequence").is_in(known))
-    added = examples(recording, missing) if len(missing) else []
-    return sorted([*found, *added], key=lambda example: slowest_first(example.request))
-
-
-def _of_filters(
-    filters: Filters, counts: _Counts, requests: pl.DataFrame, listed: list[Example]
-) -> list[dict[str, Any]]:
-    """Return what the script needs of each filter. Cells and examples take one digit each."""
-    if not filters.offered:
-        return []
-    sequences = requests["sequence"]
-    wanted = [each.request["sequence"] for each in listed]
-    rows = sequences.is_in(wanted).arg_true()
-    row_of = dict(zip(sequences[rows], rows, strict=True))
-    places = np.array([row_of[sequence] for sequence in wanted])
-    found = []
-    totals = counts.totals([each.chosen for each in filters.offered])
-    for each, (total, failed, error_rates) in zip(filters.offered, totals, strict=True):
-        top_text, failures = _failures(error_rates)
-        found.append(
-            {
-                "condition": each.condition,
-                "total": total.tolist(),
-                "failed": failed.tolist(),
-                "top": top_text,
-                "failures": failures,
-                "shades": [_digits(row) for row in counts.shades(counts.of(each.chosen))],
-                "examples": _digits(each.chosen[places].astype(int)),
-            }
-        )
-    return found
+def _figure_of_filter(chosen: Filter, counts: _Counts) -> dict[str, Any]:
+    """Return what the script needs to draw a filter's requests. Each cell takes one digit."""
+    (totals,) = counts.totals([chosen.chosen])
+    top_text, failures = _failures(totals.error_rate)
+    shades = [_digits(row) for row in counts.shades(counts.of(chosen.chosen))]
+    return {"condition": chosen.condition, "top": top_text, "area": failures, "shades": shades}
 
 
 def _digits(numbers: Numbers) -> str:

@@ -1,144 +1,289 @@
-"""Examples of requests as rows that unfold to a waterfall of calls and a list of causes."""
+"""The explorer's list: requests that unfold to a waterfall and to the events that ended them.
+
+As HTML, hundreds of waterfalls would make the page too large. The page holds them as numbers, and
+``explore.js`` draws those that are opened. A picture shows only the first, as a chart.
+"""
 
 from __future__ import annotations
 
-from typing import Any, Final, NamedTuple
+from dataclasses import replace
+from functools import lru_cache
+from string import ascii_lowercase, ascii_uppercase
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
+import msgspec
+import polars as pl
+
+from foundation_lab.analytics.calls.call_trees import requests as requests_of
+from foundation_lab.analytics.traces.legs import rows_of
+from foundation_lab.analytics.traces.requests import Example, examples
+from foundation_lab.analytics.traces.waterfall import TimeAxis, chart_of
+from foundation_lab.charts.drawing.scales import Scale
+from foundation_lab.charts.drawing.texts import shortened
 from foundation_lab.charts.page.graphic import output_bytes
 from foundation_lab.charts.svg.elements import safe
-from foundation_lab.charts.svg.time_axis import Row, Windows
-from foundation_lab.reporting.views.examples import MOST_ROWS, SHOWN, Example
-from foundation_lab.reporting.views.waterfalls import Waterfall, Waterfalls, by_importance
+from foundation_lab.charts.svg.page import picture
+from foundation_lab.recording.excerpt import excerpt
+from foundation_lab.recording.texts.redaction import shown_errors
+from foundation_lab.reporting.views.examples import SHOWN, starts_of, windows_of
 from foundation_lab.telemetry.event import event_text
 from foundation_lab.units.formatting import duration_text
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Sequence
+
+    from foundation_lab.charts.drawing.scales import Numbers
+    from foundation_lab.recording.recording import Recording
 
 _MOST_CALLS: Final = 1_000
 """The calls of one request that a page holds; they take about 13 kB."""
 
-_LIMITS: Final = (_MOST_CALLS, 300, 200, 160, 130, 100, 70, MOST_ROWS, 20, 12, 8, 5, 3, 1)
+_MAIN_CALLS: Final = 40
+"""The calls that a request shows at first; about one screen."""
+
+_LIMITS: Final = (_MOST_CALLS, 300, 200, 130, 100, 70, _MAIN_CALLS, 20, 12, 8)
 """The limits on the calls and causes of a request that are tried in turn, until the list fits."""
 
 _FAVOURED: Final = 3
-"""The number of slowest requests whose limit is `MOST_ROWS` times higher; users open these."""
+"""This many of the slowest requests are exempt from these limits, because users open them."""
 
-_FEW_CALLS: Final = 12
-"""More calls as HTML would take the room of too many calls as numbers."""
+_WHOLE: Final = 1000
+"""Positions are thousandths of a request, which is about one for each pixel."""
 
-_NANOSECOND_DIGITS: Final = 9
+_THINNEST_STEP: Final = 2
+"""A shorter step of the critical path would not be seen."""
+
+_AXIS_STEPS: Final = 5
+"""With more labels, the axis would not fit on a narrow screen."""
 
 # The characters that fit into the columns.
 _LONGEST_ERROR: Final = 40
-_LONGEST_TEXT: Final = 80
+_LONGEST_EVENT: Final = 80
 _LONGEST_PLACES: Final = 140
 
-# Heights in pixels, which follow from ``view.css``.
+# Pixels in a picture, which follow from ``explore.css``.
 _SUMMARY_HEIGHT: Final = 27
-_LINE_HEIGHT: Final = 18
-_CAPTIONS_HEIGHT: Final = 125  # with the axis
+_CAPTIONS_HEIGHT: Final = 60
+_ABOVE_BARS: Final = 8
 
 
 class Listing(NamedTuple):
-    """The rows of requests, what the script needs for their waterfalls, and their height."""
+    """The first requests as HTML, their height, and the data from which the script lists all."""
 
     html: str
-    data: dict[str, Any]
     height: int
+    data: dict[str, Any]
 
 
-def listing(found: list[Example], windows: Windows, room: float) -> Listing:
-    """Return the rows of requests, of which the first is unfolded.
+class _Summary(msgspec.Struct, array_like=True):
+    """The line of a request. Bit n of `filters` is set if it belongs to filter n."""
 
-    Calls and causes are left out until the rows take at most `room` bytes in a notebook.
+    correlation_id: str | None
+    window: int
+    filters: int
+    started: str
+    took: str
+    failure: str
+    spent: str
+
+
+class _Waterfall(NamedTuple):
+    """What a request unfolds to. A row is a sequence of numbers and texts.
+
+    Attributes:
+        calls: The rank and the row of each call: its depth, name, service, result, whether it
+            failed and is shown at first, and the start and width of its bar and its critical steps.
+        total: The number of calls that the request has.
+        causes: A row with the time and the name of each event.
+        axis: The distance between two labels in hundredths of a percent, then the labels.
+        is_outlasted: Whether some calls ended after the request.
     """
-    rankings = [by_importance(example) for example in found]
-    longest = max(max(len(each.calls), len(each.causes)) for each in found)
-    for limit in dict.fromkeys(min(each, longest) for each in _LIMITS):
-        html, data = _rows(found, rankings, windows, limit)
-        if output_bytes(html, data) <= room:
-            break
-    return Listing(html, data, _height(found))
+
+    calls: list[tuple[int, tuple[int | str, ...]]]
+    total: int
+    causes: list[tuple[str, str]]
+    axis: tuple[int | str, ...]
+    is_outlasted: bool
 
 
-def _rows(
-    found: list[Example], rankings: list[list[int]], windows: Windows, limit: int
-) -> tuple[str, dict[str, Any]]:
-    waterfalls = Waterfalls()
-    html, falls = "", []
-    for place, (example, ranking) in enumerate(zip(found, rankings, strict=True)):
-        most = min(limit * MOST_ROWS, _MOST_CALLS) if place < _FAVOURED else limit
-        waterfall = waterfalls.add(example, ranking, most)
-        falls.append(waterfall.data())
-        drawn = _without_script(waterfalls, waterfall, place)
-        html += _request(example, place, windows, drawn + _causes(example, min(most, MOST_ROWS)))
-    texts = {"kinds": list(waterfalls.kinds), "durations": list(waterfalls.durations)}
-    return html, {"falls": falls, **texts}
+def examples_of(
+    recording: Recording, requests: pl.DataFrame, *, is_large: bool = False
+) -> list[Example | None]:
+    """Return each request with its calls. Of a large recording, only their events are read."""
+    key = ["sequence"]
+    rows = requests
+    if is_large:
+        key = ["correlation_id", "time"]  # an excerpt numbers its events anew
+        recording = excerpt(
+            recording, requests["correlation_id"].drop_nulls(), requests["sequence"]
+        )
+        rows = requests_of(recording.calls)
+    found = {tuple(each.request[name] for name in key): each for each in examples(recording, rows)}
+    return [found.get(row) for row in requests.select(key).iter_rows()]
 
 
-def _without_script(waterfalls: Waterfalls, waterfall: Waterfall, place: int) -> str:
-    """Return what a request shows until the script draws its calls."""
-    if place >= SHOWN:  # only the script lists it
-        return ""
-    if place == 0 or len(waterfall.calls) <= _FEW_CALLS:
-        return waterfalls.html(waterfall)
-    return '<small class="fall">These calls need JavaScript.</small>'
+def listing(
+    recording: Recording,
+    requests: pl.DataFrame,
+    traced: Sequence[Example | None],
+    memberships: Numbers,
+    room: float,
+) -> Listing:
+    """Return the list of some requests, which takes at most `room` bytes in a notebook.
+
+    The requests come in order of importance, and the first ones are `traced`. To make room, all
+    waterfalls lose their lesser calls, and then the last requests lose their waterfalls.
+    """
+    summaries = _summaries(recording, requests, traced, memberships)
+    by_duration = requests.with_row_index().sort(-pl.col("duration").fill_null(0), "sequence")
+    order = by_duration["index"].to_list()
+    falls = {row: _waterfall(recording, each) for row, each in enumerate(traced) if each}
+
+    slowest = traced[order[0]] if order[0] in falls else None
+    drawn, height = _picture(recording, slowest)
+    lines = [_line(summaries[row], recording) for row in order[:SHOWN]]
+    html = f"{lines[0]}{drawn}{''.join(lines[1:])}"
+    height += _SUMMARY_HEIGHT * len(lines) + _CAPTIONS_HEIGHT
+
+    longest = max((max(each.total, len(each.causes)) for each in falls.values()), default=0)
+    limits = list(dict.fromkeys(min(limit, longest) for limit in _LIMITS))
+    favoured = order[:_FAVOURED]
+    while True:
+        texts = _Texts()
+        waterfalls = [
+            texts.encoded(falls[row], _MOST_CALLS if row in favoured else limits[0])
+            if row in falls
+            else None
+            for row in order
+        ]
+        data = {
+            "requests": [summaries[row] for row in order],
+            "waterfalls": waterfalls,
+            "texts": list(texts.numbers),
+            "success": _success(recording),
+        }
+        if not falls or output_bytes(html, data) <= room:
+            return Listing(html, height, msgspec.to_builtins(data))
+        if limits[1:]:
+            del limits[0]
+        else:
+            falls = dict(list(falls.items())[: len(falls) * 4 // 5])
 
 
-def _height(found: list[Example]) -> int:
-    unfolded = found[0]
-    calls = min(len(unfolded.calls), MOST_ROWS)
-    causes = (len(unfolded.causes) + 1) // 2  # in two columns
-    summaries = min(len(found), SHOWN)
-    return _SUMMARY_HEIGHT * summaries + _LINE_HEIGHT * (calls + causes) + _CAPTIONS_HEIGHT
+def _summaries(
+    recording: Recording,
+    requests: pl.DataFrame,
+    traced: Sequence[Example | None],
+    memberships: Numbers,
+) -> list[_Summary]:
+    starts, windows = starts_of(requests), windows_of(recording)
+    errors = shown_errors(requests["error"], recording.facts)
+    spent = {row: each.spent for row, each in enumerate(traced) if each}
+    summaries = []
+    for row, request in enumerate(requests.iter_rows(named=True)):
+        failure = "" if request["outcome"] == "ok" else errors[row] or request["outcome"] or "error"
+        summary = _Summary(
+            request["correlation_id"],
+            int(windows.of(starts[row])),
+            int(memberships[row]),
+            windows.text(starts[row]),
+            duration_text(request["duration"]),
+            shortened(failure, _LONGEST_ERROR),
+            shortened(spent.get(row, ""), _LONGEST_PLACES),
+        )
+        summaries.append(summary)
+    return summaries
 
 
-def _request(example: Example, place: int, windows: Windows, content: str) -> str:
-    request = example.request
-    state = ""
-    if place == 0:
-        state = ' open=""'
-    elif place >= SHOWN:
-        state = ' hidden=""'
-
-    parts = [_summary(example, windows), content]
-    if request["correlation_id"] is not None:
-        name = safe(request["correlation_id"], _LONGEST_TEXT)
-        parts.append(f"<small>correlation_id: {name}</small>")
-    window = windows.of(example.start)
-    return f'<details data-window="{window}"{state}>{"".join(parts)}</details>'
+def _success(recording: Recording) -> str:
+    return "ended" if recording.facts.unknown_outcomes else "ok"
 
 
-def _summary(example: Example, windows: Windows) -> str:
-    request = example.request
-    started = windows.text(example.start)
-    took = duration_text(request["duration"])
-    outcome = safe(request["error"] or request["outcome"], _LONGEST_ERROR)
-    if outcome == "ok" and not example.has_outcome:
-        outcome = "ended"
-    places = safe(example.spent, _LONGEST_PLACES)
+def _line(summary: _Summary, recording: Recording) -> str:
+    outcome = f"<span>{_success(recording)}</span>"
+    if summary.failure:
+        outcome = f'<span class="failed">{safe(summary.failure)}</span>'
     return (
-        f"<summary><span>{started}</span><b>{took}</b>"
-        f"<span{_style(request)}>{outcome}</span>"
-        f"<span>{places}</span></summary>"
+        f"<details><summary><span>{summary.started}</span><b>{summary.took}</b>{outcome}"
+        f"<span>{safe(summary.spent, _LONGEST_PLACES)}</span></summary></details>"
     )
 
 
-def _style(call: Row) -> str:
-    return "" if call["outcome"] == "ok" else ' class="failed"'
+def _picture(recording: Recording, example: Example | None) -> tuple[str, int]:
+    """Return a waterfall without a title, which the line above it replaces, and its height."""
+    if example is None:
+        return "", 0
+    chart = chart_of(recording, example.trace, "", most=_MAIN_CALLS)
+    height = chart.height - chart.margins.top + _ABOVE_BARS
+    chart = replace(chart, notes=(), margins=chart.margins._replace(top=_ABOVE_BARS), height=height)
+    return f'<div class="figure">{picture(chart)}</div>', height
 
 
-def _causes(example: Example, most: int) -> str:
-    events = example.causes[-most:]
-    if not events:
-        return ""
-    items = "".join(_cause(event, example.request["start"]) for event in events)
-    which = "The last events" if len(events) == most else "Events"
-    return f"<small>{which} that led to its end</small><ol>{items}</ol>"
+def _waterfall(recording: Recording, example: Example) -> _Waterfall:
+    trace = example.trace
+    axis = TimeAxis(recording, trace)
+
+    def position(time: float) -> int:
+        return round(_WHOLE * min(max((time - axis.begin) / (axis.length or 1), 0), 1))
+
+    calls = []
+    for leg, depth, rank in rows_of(trace, _MOST_CALLS):
+        bars = [position(leg.start), max(position(leg.end) - position(leg.start), 0)]
+        for start, end in leg.critical:
+            if (width := position(end) - position(start)) > _THINNEST_STEP:
+                bars += [position(start), width]
+        flags = leg.has_failed, rank < _MAIN_CALLS
+        calls.append((rank, (depth, leg.name, leg.service, axis.result(leg), *flags, *bars)))
+
+    causes = []
+    for event in example.causes:
+        seconds = round(event["time"] - axis.begin, 9) + 0.0  # adding 0.0 removes -0.0
+        name = f"{event['service'] or ''} {event_text(event['event'])}"
+        causes.append((duration_text(seconds), shortened(name, _LONGEST_EVENT)))
+    is_outlasted = max(leg.end for leg in trace.legs) - trace.whole.end > axis.length / _WHOLE
+    return _Waterfall(calls, len(trace.legs), causes, _labels(axis), is_outlasted)
 
 
-def _cause(event: Row, begin: float) -> str:
-    name = event_text(event["event"])
-    text = safe(f"{event['service'] or ''} {name}", _LONGEST_TEXT)
-    if name.startswith("fault."):
-        text = f"<b>{text}</b>"
-    seconds = round(event["time"] - begin, _NANOSECOND_DIGITS) + 0.0  # adding 0.0 removes -0.0
-    return f"<li>{duration_text(seconds)}: {text}</li>"
+def _labels(axis: TimeAxis) -> tuple[int | str, ...]:
+    if axis.length <= 0:
+        return (10_000,)
+    scale = Scale.between(0, axis.length / axis.unit)
+    _, *ticks = scale.ticks(_AXIS_STEPS, lambda number: axis.text(number * axis.unit))
+    return (round(10_000 * ticks[0].share), "0", *(tick.text for tick in ticks))
+
+
+class _Texts:
+    """Writes rows as letters, with each text replaced by its number. JSON is twice as long."""
+
+    def __init__(self) -> None:
+        self.numbers: dict[str, int] = {}
+
+    def encoded(self, waterfall: _Waterfall, most: int) -> list[Any]:
+        """Return a waterfall for the script, with at most so many calls and causes."""
+        calls = [row for rank, row in waterfall.calls if rank < most]
+        return [
+            " ".join(map(self._row, calls)),
+            self._row(text for cause in waterfall.causes[-most:] for text in cause),
+            self._row(waterfall.axis),
+            waterfall.total - len(calls),
+            int(waterfall.is_outlasted),
+        ]
+
+    def _row(self, values: Iterable[int | str]) -> str:
+        return "".join(_letters(self._number(value)) for value in values)
+
+    def _number(self, value: int | str) -> int:
+        if isinstance(value, str):
+            return self.numbers.setdefault(value, len(self.numbers))
+        return int(value)
+
+
+@lru_cache(maxsize=4 * _WHOLE)
+def _letters(number: int) -> str:
+    """Return a whole number in base 26, with its last digit as a capital.
+
+    >>> [_letters(number) for number in (0, 25, 26, 1000)]
+    ['A', 'Z', 'bA', 'bmM']
+    """
+    rest, last = divmod(number, len(ascii_lowercase))
+    return (_letters(rest).lower() if rest else "") + ascii_uppercase[last]

@@ -98,11 +98,7 @@ def test_span_with_a_service_field_is_traced_by_its_own_name():
 
 
 def named_spans(evidence):
-    return list(
-        dict.fromkeys(
-            re.findall(r"`(\w+)`", answer(evidence).card.headline)
-        )
-    )
+    return list(dict.fromkeys(re.findall(r"`(\w+)`", answer(evidence).card.headline)))
 
 
 def test_steady_application_names_its_largest_stage():

@@ -7,6 +7,7 @@ import polars as pl
 import pytest
 
 from foundation_lab import analytics, formats, lab
+from foundation_lab.analytics.traces.requests import examples
 from foundation_lab.investigation.inquiry import Inquiry
 from foundation_lab.investigation.period import Period
 from foundation_lab.recording.traces import call_table
@@ -14,7 +15,6 @@ from foundation_lab.recording.traces.call_table import add_callees, placed_calls
 from foundation_lab.recording.traces.requests import table_of
 from foundation_lab.recording.traces.skew import remove_skew
 from foundation_lab.reporting import charts
-from foundation_lab.reporting.views.examples import examples
 from tests.scenario.what_if_shop import shop
 
 INTERNAL, SERVER, CLIENT = 1, 2, 3

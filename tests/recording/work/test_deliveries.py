@@ -5,8 +5,8 @@ import pytest
 
 import foundation_lab as fl
 from foundation_lab import analytics, lab
+from foundation_lab.analytics.traces.queued import message_legs
 from foundation_lab.reporting import summarise
-from foundation_lab.reporting.recording_charts.journeys.queued import message_legs
 
 
 def laundry(seed=1, prefetch=6, concurrency=1, log=None, keep="events"):

@@ -1,9 +1,9 @@
 """The order of the agents in their table."""
 
 import pytest
-from foundation_lab.reporting.agent_sections import tables
 
 from foundation_lab.reporting import summarise
+from foundation_lab.reporting.agent_sections import tables
 from foundation_lab.telemetry.events.coordination import MessageDropped, MessageSent
 from tests.reporting.worlds import play
 

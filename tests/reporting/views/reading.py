@@ -1,5 +1,6 @@
 """Reads drawn values back from the HTML and SVG of views."""
 
+import ast
 import re
 from types import SimpleNamespace
 from xml.etree import ElementTree as ET
@@ -58,3 +59,11 @@ def opacities(svg, style):
             left, top, right, rows = map(int, cell)
             grid[top : top + rows, left:right] += float(path.get("opacity"))
     return grid
+
+
+def pasted(line, variables=None):
+    """Return the value of a line of Python, as a notebook's cell would."""
+    variables = {} if variables is None else variables
+    *statements, last = ast.parse(line).body
+    exec(ast.unparse(ast.Module(statements, [])), variables)
+    return eval(ast.unparse(last), variables)

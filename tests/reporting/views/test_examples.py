@@ -7,17 +7,17 @@ import polars as pl
 import pytest
 
 from foundation_lab import Backend, Simulation, analytics, request, services
-from foundation_lab.charts.svg.time_axis import Windows
-from foundation_lab.recording.call_roles import kinds_with_role
-from foundation_lab.reporting.views.examples import (
+from foundation_lab.analytics.traces.requests import (
     Example,
     _events,
     _place,
     _retries,
     _within,
-    chosen,
     examples,
 )
+from foundation_lab.charts.svg.time_axis import Windows
+from foundation_lab.recording.call_roles import kinds_with_role
+from foundation_lab.reporting.views.examples import chosen
 from foundation_lab.units.clock import Clock
 from tests.learning.random_systems import imported
 from tests.reporting.views.recordings import burst, call
@@ -37,7 +37,7 @@ def test_examples_are_chosen_by_priority(most):
     slow = [(0, 100 + n, "") for n in range(10)]
     others = [(1, 20, ""), (1, 21, ""), (2, 22, ""), (3, 23, "")]
     failures = [(1, 1, "A"), (2, 2, "A"), (3, 3, "A"), (3, 4, "A"), (1, 0, "B"), (1, None, "")]
-    by_priority = [*range(109, 101, -1), 21, 22, 23, 4, 0, 2, 101, 100, 20, 3, 1, None]
+    by_priority = [*range(109, 101, -1), 23, 22, 21, 4, 0, 2, 101, 100, 20, 3, 1, None]
     assert picked([*slow, *others, *failures], most) == by_priority[:most]
 
 
@@ -113,8 +113,8 @@ def examples_of(recording):
 def test_examples_have_their_trees_and_their_waits_the_slowest_first():
     found = examples_of(burst())
     assert [each.request["duration"] for each in found] == [6, 4, 2]
-    tree = [(each["service"], each["depth"], each["queued_until"]) for each in found[0].calls]
-    assert tree[1:] == [("api", 1, 7), ("db", 2, 9)]
+    tree = [(each["service"], each["queued_until"]) for each in found[0].calls]
+    assert tree[1:] == [("api", 7), ("db", 9)]
     assert found[0].causes[0]["event"] == "foundation.request.started"
     assert found[0].causes[-1]["sequence"] == found[0].request["sequence"]
 

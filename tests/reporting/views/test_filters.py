@@ -1,5 +1,6 @@
 """The filters of `explore`, on calls whose groups are known. Seed 5."""
 
+import gc
 import random
 from types import SimpleNamespace
 
@@ -8,16 +9,18 @@ import polars as pl
 import pytest
 
 from foundation_lab import Backend, Simulation, analytics, formats
+from foundation_lab.recording.in_code import Code
 from foundation_lab.reporting import views
 from foundation_lab.reporting.views import filters
+from foundation_lab.reporting.views.examples import windows_of
 from foundation_lab.reporting.views.filters import filters_of
 from tests.reporting.pages import Page, render
-from tests.reporting.views.reading import parsed
+from tests.reporting.views.reading import pasted
 from tests.reporting.views.recordings import ODD, shop
 
 
 def offered(recording):
-    return filters_of(recording, analytics.requests(recording.calls))
+    return filters_of(recording, analytics.requests(recording.calls), Code("recording"))
 
 
 @pytest.fixture(scope="module")
@@ -36,8 +39,9 @@ def test_filters_are_the_values_that_several_requests_share_but_not_all(recordin
 
 
 def test_line_of_python_returns_the_requests_that_are_counted(recording):
-    data = views.explore(recording).data
-    rows = eval(data["source"], {"recording": recording})
+    cell = {"views": views, "recording": recording}
+    data = eval("views.explore(recording).data", cell)
+    rows = eval(data["source"], cell)
     edges = data["edges"]
     for each in data["filters"]:
         own = rows.filter(eval(each["condition"], {"recording": recording, "rows": rows}))
@@ -58,36 +62,47 @@ def test_line_of_python_uses_the_name_of_the_callers_variable(recording):
         assert len(rows.filter(eval(each["condition"], cell | {"rows": rows}))) == sum(
             each["total"]
         )
-    assert "variable named recording" in views.explore(recording.between(0, 99)).body
-    assert "variable named" not in views.explore(recording).body
 
 
 def test_line_of_python_returns_the_requests_of_a_model_without_clients():
     sim = Simulation(seed=5)
     sim.process(Backend(sim, "db", concurrency=1, service_time=1).request())
     sim.run()
-    offer, variables = offered(sim.recording), {"recording": sim.recording}
-    exec(f"{offer.imports}rows = {offer.source}", variables)
-    assert len(variables["rows"]) == 1
+    assert len(pasted(views.explore(sim.recording).data["source"])) == 1
 
 
-def test_line_of_python_imports_what_it_needs(recording):
-    requests = analytics.requests(recording.calls)
-    offer, variables = filters_of(recording, requests.reverse()), {"recording": recording}
-    exec(f"{offer.imports}rows = {offer.source}", variables)
-    assert ("analytics" in variables, len(variables["rows"])) == (True, len(requests))
+@pytest.mark.parametrize("name", ["rows", "views", "analytics", "_", "größe"])
+def test_line_of_python_runs_whatever_the_variable_is_called(recording, name):
+    cell = {"explore": views.explore, name: recording}
+    source = eval(f"explore({name})", cell).data["source"]
+    assert len(pasted(source, cell)) == 120
 
 
-def test_slowest_and_a_failed_request_of_each_filter_are_listed(recording):
-    view = views.explore(recording, requests=1)
-    summaries = [each.find("summary") for each in parsed(view.body).iter("details")]
-    flags = view.data["filters"][0]["examples"]
-    items = [
-        (row[1].text, row[2].text) for row, n in zip(summaries, flags, strict=False) if n == "1"
-    ]
-    assert items[0][0] == "160 ms"
-    assert len(items) >= 8
-    assert {outcome for _, outcome in items} == {"ok", "error"}
+def test_line_of_python_finds_a_run_for_as_long_as_its_view_exists():
+    shown = [views.explore(shop(count)) for count in range(3, 10)]
+    gc.collect()
+    assert [len(pasted(view.data["source"])) for view in shown] == [*range(3, 10)]
+
+
+def test_run_is_found_by_its_digest_among_the_variables():
+    cell = {"views": views, "monday": shop(2)}
+    assert eval("views.run_with_digest(monday.digest[:12])", cell) is cell["monday"]
+    with pytest.raises(ValueError, match="in memory"):
+        views.run_with_digest("unknown")
+
+
+def test_slowest_request_of_each_filter_in_each_window_is_listed(recording):
+    data = views.explore(recording, requests=1).data
+    rows = recording.with_attributes()
+    rows = rows.with_columns(window=windows_of(recording).of(rows["start"].round(9)))
+    for bit, each in enumerate(offered(recording).offered):
+        listed = [name for name, _, filters, *_ in data["requests"] if filters >> bit & 1]
+        own = rows.filter(each.chosen)
+        sample = own.filter(pl.col("correlation_id").is_in(listed))
+        assert len(sample) == len(listed)
+        slowest = [part.group_by("window").agg(pl.max("duration")) for part in (own, sample)]
+        assert sorted(slowest[0].rows()) == sorted(slowest[1].rows())
+        assert {*sample["outcome"]} == {*own["outcome"]}
 
 
 def test_kinds_of_filter_take_turns_and_a_note_counts_the_rest(monkeypatch, recording):

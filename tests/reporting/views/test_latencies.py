@@ -1,14 +1,16 @@
 """The heat map and the failures, read back from their HTML and SVG."""
 
+from types import SimpleNamespace
+
 import numpy as np
 import polars as pl
 import pytest
 
+from foundation_lab.recording.in_code import Code
 from foundation_lab.reporting import views
 from foundation_lab.reporting.views import latencies
 from foundation_lab.reporting.views.examples import windows_of
-from foundation_lab.reporting.views.latencies import explore_of
-from foundation_lab.reporting.views.listing import Listing
+from foundation_lab.reporting.views.filters import Filters
 from tests.reporting.views.reading import (
     blank_recording,
     heights,
@@ -23,12 +25,16 @@ from tests.reporting.views.recordings import burst, with_faults
 
 
 @pytest.fixture
-def explored(monkeypatch):
-    """Return a function that draws groups of requests in 75 s, without a list of examples."""
-    monkeypatch.setattr(latencies, "listing", lambda *_: Listing("", {}, 100))
-    return lambda *groups, recording=None: explore_of(
-        recording or blank_recording(75), requests(*groups), [None, None]
-    )
+def explored():
+    """Return a function that draws the figure of groups of requests in 60 s."""
+
+    def draw(*groups, recording=None):
+        recording = recording or blank_recording(60)
+        counts = latencies._Counts(requests(*groups), windows_of(recording), None)
+        data = latencies._data(recording, counts, Filters(), Code("run"))
+        return SimpleNamespace(body=latencies._chart(counts, recording), data=data)
+
+    return draw
 
 
 def requests(*groups):
@@ -41,13 +47,13 @@ def requests(*groups):
 
 def test_heat_map_has_slow_successes_at_the_top_beside_their_labels(explored):
     view = explored(
-        (5, 3.5, 0.01, "ok"), (5, 70.5, 1, "ok"), (5, 9, 0.1, "ok"), (9, 20, 9, "error")
+        (5, 3.5, 0.01, "ok"), (5, 50.5, 1, "ok"), (5, 9, 0.1, "ok"), (9, 20, 9, "error")
     )
     page = parsed(view.body)
     grid = opacities(of_class(page, "panel")[0].find("svg"), "busy")
     # The axis reaches from 10 ms / 1.2 to 1 s * 1.2, which is 2.16 decades.
-    assert grid.shape == (24, 75)
-    assert np.argwhere(grid).tolist()[::2] == [[0, 70], [23, 3]]
+    assert grid.shape == (24, 60)
+    assert np.argwhere(grid).tolist()[::2] == [[0, 50], [23, 3]]
     assert np.argwhere(grid).tolist()[1] in ([11, 9], [12, 9])
     expected = {"10 ms": 3.7, "30 ms": 25.8, "100 ms": 50, "300 ms": 72.1, "1 s": 96.3}
     assert labels(of_class(page, "scale")[0], "bottom") == expected
@@ -75,13 +81,13 @@ def test_share_of_failures_is_drawn_up_to_a_round_top(explored, failed, top, hei
     view = explored((3, 0, 1, "ok"), (200 - failed, 2, 1, "ok"), (failed, 2, 1, "timeout"))
     page = parsed(view.body)
     (drawn,) = of_class(of_class(page, "panel")[1], "bad")
-    assert heights(drawn) == [0, 0, height] + [0] * 72
+    assert heights(drawn) == [0, 0, height] + [0] * 57
     assert labels(of_class(page, "scale")[1], "bottom") == {"failed": 10, top: 80}
-    assert f"of 203, of which {failed} failed" in text_of(page)
+    assert (sum(view.data["total"]), sum(view.data["failed"])) == (203, failed)
     assert "share that failed" in text_of(page)
 
 
-@pytest.mark.parametrize("seconds", [72.6, 73.4])
+@pytest.mark.parametrize("seconds", [57.6, 58.4])
 def test_last_window_has_the_shade_of_the_others_whatever_its_length(explored, seconds):
     steady = [(1, time, 1, "ok") for time in np.arange(0.05, seconds, 0.1)]
     view = explored(*steady, recording=blank_recording(seconds))
@@ -95,13 +101,11 @@ def test_lone_failure_fills_its_window(explored):
 
 def test_script_gets_the_counts_of_each_window(explored):
     groups = (3, 0.1, 1, "ok"), (1, 0.1, 1, None), (1, 0.305, 1, "error")
-    view = explored(*groups, recording=blank_recording(0.75))
-    assert (view.data["total"][10::20], view.data["failed"][10::20]) == ([4, 1, 0, 0], [1, 1, 0, 0])
-    assert view.data["edges"] == [n / 100 for n in range(76)]
-    assert (view.data["clock"][30], view.data["shown"], view.height) == ("0.3 s", 8, 460)
-    assert heights(of_class(parsed(view.body), "bad")[0])[10::20] == [28, 100, 0, 0]
-    assert "drawn from 2 slow" in view.body
-    assert "--time:8ch" in view.body
+    view = explored(*groups, recording=blank_recording(0.6))
+    assert (view.data["total"][10::20], view.data["failed"][10::20]) == ([4, 1, 0], [1, 1, 0])
+    assert view.data["edges"] == [n / 100 for n in range(61)]
+    assert (view.data["clock"][30], view.data["shown"]) == ("0.3 s", 8)
+    assert heights(of_class(parsed(view.body), "bad")[0])[10::20] == [28, 100, 0]
 
 
 @pytest.mark.parametrize(
@@ -122,8 +126,8 @@ def test_faults_are_bands_over_the_heat_map_and_in_the_legend(explored):
     assert "fault on: db slowdown" in text_of(of_class(page, "legend")[0])
 
 
-def test_there_are_at_most_75_windows():
-    assert [windows_of(blank_recording(each)).count for each in (75, 76)] == [75, 38]
+def test_there_are_at_most_60_windows():
+    assert [windows_of(blank_recording(each)).count for each in (60, 62)] == [60, 31]
 
 
 @pytest.mark.parametrize(("asked", "listed"), [(1, 1), (2, 2), (100, 3)])

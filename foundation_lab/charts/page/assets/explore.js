@@ -1,16 +1,28 @@
-// The counterpart of `Waterfalls.html`, with rows that fold.
-function waterfall([calls, step, labels, note], { kinds, durations }) {
-  const unpacked = (letters) => [...letters].reduce((sum, each) => 26 * sum + parseInt(each, 36) - 10, 0);
+// The explorer's list and filters. `reporting/views/listing.py` describes its data.
+const numbersIn = (letters) => (letters.match(/[a-z]*[A-Z]/g) ?? []).map(
+  (number) => [...number].reduce((sum, digit) => 26 * sum + parseInt(digit, 36) - 10, 0));
+
+// Each service has its own colour in all requests of a view. Hues avoid the red of failures, and
+// advance by the golden section of their range, so any number of services is spread evenly.
+function serviceColours() {
+  const services = new Map();
+  return (service) => {
+    if (!services.has(service)) services.set(service, services.size);
+    const n = services.get(service);
+    return `oklch(${[0.56, 0.74, 0.65][n % 3]} 0.14 ${65 + ((185 + 173 * n) % 280)})`;
+  };
+}
+
+function waterfall(calls, axis, texts, colourOf) { // its rows fold
   const rows = calls.split(" ").map((call) => {
-    const [depth, kind, duration, isMain, ...places] = call.match(/[a-z]*[A-Z]/g).map(unpacked);
-    const [name, colour, outcome] = kinds[kind], bars = element("div");
+    const [depth, name, service, result, hasFailed, isMain, ...places] = numbersIn(call);
+    const bars = element("div");
     for (let n = 0; n < places.length; n += 2) {
       bars.append(element(n ? "b" : "i", { style: `left:${places[n] / 10}%;width:${places[n + 1] / 10}%` }));
     }
-    const className = outcome ? "call failed" : "call", style = `--depth:${depth};--colour:${colour}`;
-    const result = element("span", {}, durations[duration], outcome && `, ${outcome}`);
-    const row = element("div", { className, style, hidden: !isMain }, element("span", {}, name), bars, result);
-    return Object.assign(row, { depth, within: [] });
+    const className = hasFailed ? "call failed" : "call", style = `--depth:${depth};--colour:${colourOf(service)}`;
+    const cells = [element("span", {}, texts[name]), bars, element("span", {}, texts[result])];
+    return Object.assign(element("div", { className, style, hidden: !isMain }, ...cells), { depth, within: [] });
   });
   const callers = [];
   for (const row of rows) {
@@ -34,33 +46,72 @@ function waterfall([calls, step, labels, note], { kinds, durations }) {
   }
   others.onclick = () => setHidden(rows, false);
   setHidden([]);
-  const ticks = labels.map((text, n) => element("span", { style: `left:${(n * step).toFixed(1)}%` }, text));
-  const axis = element("div", { className: "axis" }, ...ticks), end = note ? [element("small", {}, note)] : [];
-  return element("div", { className: "fall", style: `--step:${step}%` }, axis, ...rows, others, ...end);
+  const [step, ...labels] = numbersIn(axis);
+  const ticks = labels.map((text, n) => element("span", { style: `left:${(n * step) / 100}%` }, texts[text]));
+  const ruler = element("div", { className: "axis" }, ...ticks);
+  return element("div", { className: "fall", style: `--step:${step / 100}%` }, ruler, ...rows, others);
+}
+
+function causeList(causes, texts) {
+  const numbers = numbersIn(causes), items = [];
+  for (let n = 0; n < numbers.length; n += 2) {
+    const name = texts[numbers[n + 1]], tag = / fault\.\w+$/.test(name) ? "b" : "span";
+    items.push(element("li", {}, `${texts[numbers[n]]}: `, element(tag, {}, name)));
+  }
+  if (!items.length) return [];
+  const which = / request\.started$/.test(texts[numbers[1]]) ? "Events" : "The last events";
+  return [element("small", {}, `${which} that led to its end`), element("ol", {}, ...items)];
+}
+
+// Returns the line of Python that draws a request. A string of JSON is also one of Python.
+function codeLine(data, id, isJourney) {
+  const value = `${data.run}.plot(request=${JSON.stringify(id)}${isJourney ? ", journey=True" : ""})`;
+  const onfocus = (event) => event.target.select();
+  return element("input", { className: "code control", readOnly: true, ariaLabel: "its trace in Python", value, onfocus });
+}
+
+// Returns a request with a function that makes its element, which is drawn when it is first opened.
+function listedRequest([id, window, filters, started, took, failure, spent], trace, data, colourOf) {
+  function content() {
+    const [calls, causes, axis, lacking, isOutlasted] = trace ?? [];
+    const parts = trace ? [waterfall(calls, axis, data.texts, colourOf)] : [];
+    if (!trace) parts.push(element("p", { className: "soft" }, "Its calls are not in this page."));
+    if (lacking) parts.push(element("p", { className: "soft" }, `Shorter calls not shown: ${lacking.toLocaleString("en")}.`));
+    if (trace) parts.push(...causeList(causes, data.texts));
+    if (id !== null) parts.push(element("small", {}, `correlation_id: ${id}`), codeLine(data, id, isOutlasted));
+    return parts;
+  }
+  let details;
+  function row(isOpen) {
+    if (!details) {
+      const outcome = element("span", { className: failure && "failed" }, failure || data.success);
+      const cells = [element("span", {}, started), element("b", {}, took), outcome, element("span", {}, spent)];
+      details = element("details", {}, element("summary", {}, ...cells));
+      details.ontoggle = () => details.children.length > 1 || details.append(...content());
+    }
+    if (isOpen) Object.assign(details, { open: true }).ontoggle();
+    return details;
+  }
+  const isIn = (filter) => Math.floor(filters / 2 ** filter) % 2 === 1; // `>>` has only 32 bits
+  return { id, window, failure, isIn, row };
 }
 
 function explore(view, data) {
   const count = data.total.length, [from, to, only] = all(view, "select"), { edges } = data;
   const [failedOnly, code] = all(view, "input"), panels = all(view, ".select");
-  const brushes = panels.map((panel) => panel.appendChild(element("i"))), requests = all(view, "details");
+  const brushes = panels.map((panel) => panel.appendChild(element("i")));
+  const list = view.querySelector(".requests"), heading = list.firstChild, colourOf = serviceColours();
+  const requests = data.requests.map((each, n) => listedRequest(each, data.waterfalls[n], data, colourOf));
+  requests[0].row(true);
   for (let n = 0; n < count; n++) {
     from.add(new Option(data.clock[n], n));
     to.add(new Option(data.clock[n + 1], n));
   }
-  requests.forEach((request, n) => {
-    function draw() {
-      request.querySelector(".fall")?.remove();
-      request.firstChild.after(waterfall(data.falls[n], data));
-      request.ontoggle = null;
-    }
-    if (request.open) draw();
-    else request.ontoggle = draw;
-  });
 
   const [heatPanel, failurePanel] = panels; // a report has only the list
   const heat = heatPanel ? all(heatPanel, "path") : [], failures = failurePanel?.querySelector("svg") ?? {};
   const top = failurePanel?.previousSibling.lastChild ?? {};
-  const everything = { ...data, top: top.textContent, failures: failures.innerHTML };
+  const everything = { ...data, top: top.textContent, area: failures.innerHTML };
   const allCells = heat.map((path) => path.getAttribute("d"));
   const cells = (rows, shade) => rows.flatMap((row, y) => [...row.matchAll(`${shade}+`)].map(
     (run) => `M${run.index} ${y}H${run.index + run[0].length}v1H${run.index}z`)).join("");
@@ -68,7 +119,7 @@ function explore(view, data) {
   function chooseFilter() {
     filter = data.filters[only.selectedIndex - 1] ?? everything;
     heat.forEach((path, n) => path.setAttribute("d", filter.shades ? cells(filter.shades, n + 1) : allCells[n]));
-    failures.innerHTML = filter.failures; // a path that Python drew; it has no text
+    failures.innerHTML = filter.area; // a path that Python drew; it has no text
     top.textContent = filter.top;
     select(+from.value, +to.value);
   }
@@ -79,26 +130,25 @@ function explore(view, data) {
       brush.className = end - first < count ? "brush" : "";
       brush.style = `left:${(100 * first) / count}%;width:${(100 * (end - first)) / count}%`;
     }
-    let shown = 0;
-    requests.forEach((request, n) => {
-      const at = +request.dataset.window, isChosen = filter === everything || filter.examples[n] === "1";
-      const wanted = isChosen && (!failedOnly.checked || request.querySelector("summary .failed"));
-      request.hidden = !(first <= at && at < end && wanted && shown++ < data.shown);
-    });
+    const isSelected = (request) => first <= request.window && request.window < end
+      && (filter === everything || request.isIn(only.selectedIndex - 1)) && (!failedOnly.checked || request.failure);
+    const rows = requests.filter(isSelected).slice(0, data.shown).map((request) => request.row()), shown = rows.length;
+    list.replaceChildren(heading, ...rows);
     const sum = (values) => values.slice(first, end).reduce((a, b) => a + b).toLocaleString("en");
     const amount = (failedOnly.checked ? filter.failed : filter.total).slice(first, end).reduce((a, b) => a + b);
-    const remark = !shown ? "; no example here" : shown < amount ? `; this view holds a sample of ${shown}` : "";
-    view.querySelector(".count").textContent = `of ${sum(filter.total)}, of which ${sum(filter.failed)} ${data.failures ?? "failed"}${remark}`;
+    const remark = shown < amount ? `; ${shown ? `a sample of ${shown} is listed` : "this page holds none of them"}` : "";
+    view.querySelector(".count").textContent = `of ${sum(filter.total)}, of which ${sum(filter.failed)} ${data.failures}${remark}`;
+    if (!code) return; // a report has no figure to select from
     const period = `${data.starts}.is_between(${edges[first]}, ${edges[end]}${end < count ? ", 'left'" : ""})`;
     const conditions = [filter.condition, end - first < count && period, failedOnly.checked && "rows['outcome'] != 'ok'"];
     const used = conditions.filter(Boolean).join(", ");
-    code.value = data.imports + (used ? `(rows := ${data.source}).filter(${used})` : data.source);
+    code.value = used ? `${data.source}.pipe(lambda rows: rows.filter(${used}))` : data.source;
   }
 
   const shares = edges.map((edge) => (edge - edges[0]) / (edges[count] - edges[0] || 1)), ROUNDING = 1e-9;
   const announce = linkZoom(view, (left, span, [start, end] = [left, left + span]) => select( // the windows that it touches
     clamp(shares.findLastIndex((share) => share <= start + ROUNDING), count - 1),
-    clamp(shares.findLastIndex((share) => share < end - ROUNDING), count - 1)));
+    clamp(shares.findLastIndex((share) => share < end - ROUNDING), count - 1)), [edges[0], edges[count]]);
   function selectAndZoom(one, other) {
     select(one, other);
     announce(shares[from.value], shares[+to.value + 1] - shares[from.value] || 1);
@@ -118,9 +168,23 @@ function explore(view, data) {
   from.onchange = to.onchange = () => selectAndZoom(+from.value, +to.value);
   failedOnly.onchange = () => select(+from.value, +to.value);
   if (only) only.onchange = chooseFilter;
-  code.onfocus = () => code.select();
+  if (code) code.onfocus = () => code.select();
   view.querySelector(".bar button").onclick = () => selectAndZoom(0, count - 1);
   select(0, count - 1);
+
+  // A click in a chart opens its request at the top of the list, until the selection changes.
+  let pinned;
+  pageOf(view).addEventListener("fl-request", ({ detail: { id } }) => {
+    select(+from.value, +to.value);
+    pinned?.classList.remove("pinned");
+    const absent = () => element("div", {}, element("p", {}, `The request ${id} is not in this page. This line draws it:`), codeLine(data, id));
+    pinned = requests.find((request) => request.id === id)?.row(true) ?? absent();
+    pinned.classList.add("pinned");
+    heading.after(pinned);
+    for (let fold = list.closest("details"); fold; fold = fold.parentElement.closest("details")) fold.open = true;
+    pinned.querySelector("summary, input").focus({ preventScroll: true });
+    pinned.scrollIntoView({ block: pinned.offsetHeight < innerHeight ? "center" : "start" });
+  });
 }
 
 forViews((view, data) => data.edges, explore);

@@ -12,6 +12,14 @@ from typing import TYPE_CHECKING
 import polars as pl
 
 from foundation_lab.analytics.calls.call_trees import request_calls
+from foundation_lab.analytics.traces.legs import (
+    IN_FLIGHT,
+    RETRY_DELAY,
+    Leg,
+    Trace,
+    leg_of,
+    wait_for,
+)
 from foundation_lab.charts.drawing.texts import call_name
 from foundation_lab.measures.items import ROUNDING
 from foundation_lab.recording.storage.row_numbers import ends_of_chains
@@ -19,14 +27,6 @@ from foundation_lab.recording.traces.attributes import shown_calls
 from foundation_lab.recording.traces.call_table import served_calls
 from foundation_lab.recording.work.declared.span_table import span_table
 from foundation_lab.recording.work.kinds import MESSAGES, Work
-from foundation_lab.reporting.recording_charts.journeys.legs import (
-    IN_FLIGHT,
-    RETRY_DELAY,
-    Journey,
-    Leg,
-    leg_of,
-    wait_for,
-)
 
 if TYPE_CHECKING:
     from collections.abc import Hashable
@@ -34,7 +34,7 @@ if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
 
 
-def journey_of_spans(run: Recording, request: str | int | None) -> Journey | None:
+def journey_of_spans(run: Recording, request: str | int | None) -> Trace | None:
     """Return the spans of `telemetry.span` that belong with an id, by default the slowest ones."""
     spans = spans_as_work(run)
     if request is None and spans.is_empty():
@@ -62,7 +62,7 @@ def spans_as_work(run: Recording) -> pl.DataFrame:
     return span_table(run).with_columns(outcome=outcome)
 
 
-def journey_of_calls(run: Recording, request: str | int | None) -> Journey | None:
+def journey_of_calls(run: Recording, request: str | int | None) -> Trace | None:
     """Return an imported trace, with the traces of the consumers that link to it."""
     if run.calls.is_empty():
         return None
@@ -119,7 +119,7 @@ def _with_id(spans: pl.DataFrame, request: object) -> pl.DataFrame:
     return own
 
 
-def _with_gaps(spans: list[Leg]) -> Journey:
+def _with_gaps(spans: list[Leg]) -> Trace:
     spans = sorted(spans, key=lambda span: (span.start, -span.end))
     ends = {span.key: span.end for span in spans}
     latest: dict[tuple[Hashable, str], Leg] = {}
@@ -138,4 +138,4 @@ def _with_gaps(spans: list[Leg]) -> Journey:
     last = max(spans, key=lambda span: span.end)
     failed = next((span for span in final if span.has_failed), spans[0]._replace(state="ok"))
     decisive = last if last.state == IN_FLIGHT else failed
-    return Journey(decisive._replace(name=spans[0].name, start=spans[0].start, end=last.end), legs)
+    return Trace(decisive._replace(name=spans[0].name, start=spans[0].start, end=last.end), legs)

@@ -17,8 +17,8 @@ from foundation_lab import (
     lab,
     telemetry,
 )
+from foundation_lab.analytics.traces.legs import Leg, Trace, rows_of
 from foundation_lab.reporting import charts
-from foundation_lab.reporting.recording_charts.journeys.legs import Leg, arranged
 from foundation_lab.services.retry.backoff import Fixed
 from foundation_lab.workloads import timestamps
 
@@ -224,7 +224,7 @@ def test_too_many_legs_keep_the_last_the_failed_and_the_longest_with_their_paren
         "last": (8, 9, "ok"),
     }
     legs = [Leg(0, None, "root", 0, 0, "ok"), *(Leg(None, 0, n, *t) for n, t in times.items())]
-    kept = [[leg.name for leg, _ in arranged(legs, most)] for most in (2, 3, 4)]
+    kept = [[row.leg.name for row in rows_of(Trace(legs[0], legs), most)] for most in (2, 3, 4)]
     assert kept == [["root", "last"], ["root", "bad", "last"], ["root", "long", "bad", "last"]]
 
 

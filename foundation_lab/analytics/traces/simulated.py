@@ -10,6 +10,17 @@ import polars as pl
 from foundation_lab.analytics.analyses.breakdown.nodes import MESSAGE, WAIT, Node
 from foundation_lab.analytics.analyses.breakdown.tree import Tree
 from foundation_lab.analytics.analyses.breakdown.waits import waits_of
+from foundation_lab.analytics.traces import traced
+from foundation_lab.analytics.traces.legs import (
+    IN_FLIGHT,
+    RETRY_DELAY,
+    WAITING,
+    Leg,
+    Trace,
+    leg_of,
+    wait_for,
+)
+from foundation_lab.analytics.traces.queued import message_legs
 from foundation_lab.charts.drawing.texts import call_name
 from foundation_lab.measures.items import ROUNDING
 from foundation_lab.recording.entities import steps as entity_steps
@@ -20,17 +31,6 @@ from foundation_lab.recording.work.declared import span_steps
 from foundation_lab.recording.work.journeys import parts
 from foundation_lab.recording.work.journeys.origins import origins_of, sequences
 from foundation_lab.recording.work.kinds import JOURNEYS, PROCESSES, Work, has_entities
-from foundation_lab.reporting.recording_charts.journeys import traced
-from foundation_lab.reporting.recording_charts.journeys.legs import (
-    IN_FLIGHT,
-    RETRY_DELAY,
-    WAITING,
-    Journey,
-    Leg,
-    leg_of,
-    wait_for,
-)
-from foundation_lab.reporting.recording_charts.journeys.queued import message_legs
 from foundation_lab.telemetry.events import model, queue, retry
 
 if TYPE_CHECKING:
@@ -39,7 +39,7 @@ if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
 
 
-def journey_of(recording: Recording, request: str | int | None) -> Journey | None:
+def journey_of(recording: Recording, request: str | int | None) -> Trace | None:
     """Return a journey by correlation id or row number, or else the slowest one, if any."""
     run = whole_run(recording)
     if isinstance(request, str) and has_entities(run):
@@ -52,7 +52,7 @@ def journey_of(recording: Recording, request: str | int | None) -> Journey | Non
     if has_entities(run):
         so_far = rows.with_columns(pl.col("time").fill_null(run.horizon[1]))
         return _of_steps(whole, entity_steps.steps(run, so_far))._replace(noun=PROCESSES.noun)
-    return Journey(whole, _through_services(run, row["origin"]))
+    return Trace(whole, _through_services(run, row["origin"]))
 
 
 def _with_id(run: Recording, request: str) -> pl.DataFrame:
@@ -83,7 +83,7 @@ def _in_row(recording: Recording, number: int | None) -> pl.DataFrame:
 # -- SimPy models ----------------------------------------------------------------------------------
 
 
-def _of_span(run: Recording, request: str) -> Journey | None:
+def _of_span(run: Recording, request: str) -> Trace | None:
     """Return the steps of the outermost span with an id. Only spans have ids in a SimPy model."""
     spans = traced.spans_as_work(run)
     spans = spans.filter(traced.has_id(spans, request)).head(1)
@@ -98,7 +98,7 @@ def _of_span(run: Recording, request: str) -> Journey | None:
     return _of_steps(leg_of("whole", None, span["name"], span), span_steps.steps(run, spans))
 
 
-def _of_steps(whole: Leg, steps: pl.DataFrame) -> Journey:
+def _of_steps(whole: Leg, steps: pl.DataFrame) -> Trace:
     legs = [
         wait_for(stage, whole.key, start, end)
         if is_waiting
@@ -108,7 +108,7 @@ def _of_steps(whole: Leg, steps: pl.DataFrame) -> Journey:
     if legs and whole.state == IN_FLIGHT:
         state = WAITING if legs[-1].state == WAITING else IN_FLIGHT
         legs[-1] = legs[-1]._replace(end=whole.end, state=state)
-    return Journey(whole, [whole, *legs])
+    return Trace(whole, [whole, *legs])
 
 
 # -- Services and agents ---------------------------------------------------------------------------

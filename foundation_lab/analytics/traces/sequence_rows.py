@@ -8,19 +8,25 @@ from collections.abc import Iterator
 from itertools import islice
 from typing import Any, Final
 
-import msgspec
 import polars as pl
 
 from foundation_lab.analytics.arguments import require_columns
 from foundation_lab.analytics.calls.messages import messages, select_messages
+from foundation_lab.analytics.calls.session_example import example_session, role_of
 from foundation_lab.analytics.frames import require_recording, seconds_in
+from foundation_lab.analytics.traces.ids import full_id
+from foundation_lab.charts.drawing.canvas import empty_chart
+from foundation_lab.charts.drawing.chart import Chart
+from foundation_lab.charts.plotly.writing import label
+from foundation_lab.charts.shapes.sequence import Row, Sequence, places_of, rounded
 from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.sessions.labels import ending_text, noun_for
 from foundation_lab.recording.sessions.legacy import NO_RESULT
 from foundation_lab.recording.sessions.table import sessions_of
 from foundation_lab.recording.texts.secrets import without_secrets
 from foundation_lab.telemetry.events import coordination
 from foundation_lab.telemetry.pattern import StoredName
-from foundation_lab.units.formatting import count_text, moment_text
+from foundation_lab.units.formatting import count_text, duration_text, moment_text
 from foundation_lab.units.instants import passed, reached
 
 MOST_ROWS: Final = 300
@@ -35,29 +41,50 @@ _FEWEST_REPEATS: Final = 3
 _NEEDED: Final = ("from", "to", "kind", "sent", "arrived", "outcome", "reason", "body")
 _DOWN: Final = ["failed", "stopped"]
 
-_LONG_NUMBER: Final = re.compile(r"(?<![\w.])\d+\.\d{5,}(?!\d|\.\d)")
-"""A number with more decimals than people write, which is not part of a name or a version."""
+_ROWS_WITHOUT_FILTER: Final = 36
+"""The rows that are shown if the user has not chosen any: about one screen."""
 
-_DIGITS: Final = 4
-"""The significant digits of such a number. With three, close bids would often look equal."""
+_TITLE: Final = "Messages between agents"
+_HOW_TO_CHOOSE: Final = "select others with request=, agent= or start="
+
+NO_MESSAGES: Final = empty_chart(_TITLE, "No message was sent.")
 
 
-class Row(msgspec.Struct, frozen=True):
-    """One row of a diagram.
+def chart_of_request(recording: Recording, request: str) -> Chart:
+    """Return the diagram of a session, or of the messages of a request, for `lab.plot`."""
+    diagram = diagram_of(recording, fold=True, agent=None, request=request, start=None, end=None)
+    return NO_MESSAGES if diagram is None else diagram.chart()
 
-    Attributes:
-        kind: ``message``, ``down``, ``up``, ``fold`` or ``note``.
-        time: Its time in seconds; of a fold, that of its first message.
-        text: Its plain text.
-        data: The row of the frame of messages, or the event of the agent.
-        messages: The number of messages that it stands for.
-    """
 
-    kind: str
-    time: float
-    text: str
-    data: dict[str, Any] = {}
-    messages: int = 0
+def diagram_of(source: Recording | pl.DataFrame, *, fold: bool, **filters: Any) -> Sequence | None:
+    """Return the diagram of `sequence_diagram`, if there are messages."""
+    if isinstance(source, Recording | pl.DataFrame):  # `rows_of` refuses anything else
+        filters["request"] = full_id(source, filters["request"])
+    rows, total = rows_of(source, fold=fold, **filters)
+    if not rows:
+        return None
+
+    # A frame is the user's own choice of messages, unless it is too long to be shown.
+    room = _ROWS_WITHOUT_FILTER if isinstance(source, Recording) else MOST_ROWS - 1
+    hint = ""
+    if fold and len(rows) > room and all(value is None for value in filters.values()):
+        if example := _example(source):
+            filters["request"], hint = example
+            rows, total = rows_of(source, fold=fold, **filters)
+        rows = rows[:_ROWS_WITHOUT_FILTER]
+
+    title, note = _TITLE, count_text(total, "message")
+    is_cut = (shown := sum(row.messages for row in rows)) < total
+    if is_cut:
+        note = f"the first {shown:,} of {note}"
+    if session := _session(source, filters["request"]):
+        title, note = _title_of(session), f"{note} of {label(session['session_id'], 60)}"
+        rows = rows if is_cut else with_ending(rows, session)
+    if hint:
+        note += f"<br>{hint}"
+    elif is_cut:
+        note += f"; {_HOW_TO_CHOOSE}"
+    return Sequence(rows, title, note)
 
 
 def rows_of(
@@ -68,6 +95,7 @@ def rows_of(
         require_columns(source, "messages", _NEEDED)
     else:
         require_recording(source)
+    filters["request"] = full_id(source, filters["request"])
     sent = source["sent"] if isinstance(source, pl.DataFrame) else pl.Series()
     filters |= {name: seconds_in(source, sent, filters[name], name) for name in ("start", "end")}
     if isinstance(source, pl.DataFrame):
@@ -90,13 +118,6 @@ def rows_of(
     return list(islice(_folded(rows) if fold else rows, most)), len(frame)
 
 
-def places_of(rows: list[Row]) -> dict[str, int]:
-    """Return the position of each agent, in order of appearance."""
-    names = [row.data[end] for row in rows if row.kind == "message" for end in ("from", "to")]
-    names += [row.data["agent_id"] for row in rows if row.kind in {"down", "up"}]
-    return {name: place for place, name in enumerate(dict.fromkeys(names))}
-
-
 def with_ending(rows: list[Row], session: dict[str, Any]) -> list[Row]:
     """Return the rows of a session with a note on its result or error, if it has one."""
     if session["error"] == NO_RESULT or session["outcome"] is None:
@@ -113,18 +134,33 @@ def with_ending(rows: list[Row], session: dict[str, Any]) -> list[Row]:
     return [*rows[:place], ending, *rows[place:]]
 
 
-def rounded(text: str) -> str:
-    """Return a text in which long numbers have four significant digits, or two decimals.
+def _example(source: Recording | pl.DataFrame) -> tuple[str, str] | None:
+    """Return the id of the session that explains most, and why it is shown."""
+    found = example_session(source, with_messages=True) if isinstance(source, Recording) else None
+    if isinstance(source, pl.DataFrame) or found is None or not found.session["messages"]:
+        return None
+    which = f"{role_of(source, found).lower()} {noun_for([found.session['protocol']])}"
+    count = len(sessions_of(source).all)
+    return found.session["session_id"], f"{which} ({count:,} in all); {_HOW_TO_CHOOSE}"
 
-    >>> rounded("[3.149486049025154, 0.000123456, 1234.56789, 2.125] to 10.0.12345.1")
-    '[3.149, 0.0001235, 1234.57, 2.125] to 10.0.12345.1'
-    """
 
-    def short(found: re.Match[str]) -> str:
-        number = float(found[0])
-        return f"{number:.{_DIGITS}g}" if number < 10 ** (_DIGITS - 2) else f"{number:.2f}"
+def _session(source: Recording | pl.DataFrame, request: str | None) -> dict[str, Any] | None:
+    """Return the session that a request names, unless several sessions have used its id."""
+    if request is None or isinstance(source, pl.DataFrame):
+        return None
+    found = sessions_of(source).all.filter(session_id=request)
+    return found.row(0, named=True) if len(found) == 1 else None
 
-    return _LONG_NUMBER.sub(short, text)
+
+def _title_of(session: dict[str, Any]) -> str:
+    noun = noun_for([session["protocol"]])
+    subject = f"{'An' if noun[0] in 'aeiou' else 'A'} {noun}"
+    if session["outcome"] is None:
+        return f"{subject} was still open at the end of the run"
+    ending = label(without_secrets(ending_text(session["error"])), 60)
+    if session["duration"] is None:
+        return f"{subject} {ending}"
+    return f"{subject} {ending} after {duration_text(session['duration'])}"
 
 
 def _words(row: dict[str, Any]) -> str:

@@ -16,15 +16,12 @@ from foundation_lab import (
 )
 from foundation_lab.agents import AgentRegistry, Coordinator, MajorityVote, Network
 from foundation_lab.analytics.display import about_of
+from foundation_lab.analytics.traces.waterfall import waterfall
 from foundation_lab.charts.drawing.marks import Points
 from foundation_lab.errors import BackendError
 from foundation_lab.reporting import charts
-from foundation_lab.reporting.recording_charts.waterfall import waterfall
-from foundation_lab.reporting.views.examples import examples
-from foundation_lab.reporting.views.waterfalls import Waterfalls, by_importance
 from foundation_lab.telemetry.events.request import Finished
 from tests.food_delivery import food_delivery
-from tests.reporting.views.reading import of_class, parsed, text_of
 from tests.reporting.worlds import play
 
 
@@ -93,14 +90,11 @@ def test_request_can_be_selected_and_must_exist(recording):
         charts.waterfall(recording, "unknown")
 
 
-def test_rows_are_those_of_the_explorer_and_the_axis_ends_with_the_request():
+def test_the_axis_ends_with_the_request():
     run = food_delivery()
     request = run.requests.filter(client="orders", outcome="ok").head(1)
-    (example,), drawn = examples(run, request.select(run.calls.columns)), Waterfalls()
-    page = parsed(drawn.html(drawn.add(example, by_importance(example), 200)))
     chart = waterfall(run, request["correlation_id"].item())
-    texts = [text_of(span) for row in of_class(page, "call") for span in row.findall("span")]
-    assert [label.text for label in chart.guides] == texts
+    texts = [label.text for label in chart.guides]
     assert chart.panels[0].x.range == (0, pytest.approx(1000 * request["duration"].item()))
     went_on = chart.marks[-1]
     assert (went_on.marker.symbol, texts[2 * went_on.y[0]]) == ("triangle-right", "dispatcher")

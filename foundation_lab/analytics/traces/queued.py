@@ -13,17 +13,17 @@ import math
 from collections import defaultdict
 from typing import TYPE_CHECKING, Any, Final
 
-from foundation_lab.measures.items import ROUNDING
-from foundation_lab.recording.excerpt import whole_run
-from foundation_lab.recording.work.deliveries import deliveries_of
-from foundation_lab.recording.work.journeys.parts import with_origins
-from foundation_lab.recording.work.rows import unread_queues
-from foundation_lab.reporting.recording_charts.journeys.legs import (
+from foundation_lab.analytics.traces.legs import (
     IN_FLIGHT,
     RETRY_DELAY,
     WAITING,
     Leg,
 )
+from foundation_lab.measures.items import ROUNDING
+from foundation_lab.recording.excerpt import whole_run
+from foundation_lab.recording.work.deliveries import deliveries_of
+from foundation_lab.recording.work.journeys.parts import with_origins
+from foundation_lab.recording.work.rows import unread_queues
 from foundation_lab.telemetry.events import queue
 
 if TYPE_CHECKING:

@@ -1,0 +1,11 @@
+"""Single requests, journeys and sessions, as waterfalls and sequence diagrams.
+
+Start with `waterfall`. It draws the `legs` that one of these modules finds:
+
+- `requests`: the calls of a request, with its critical path and where its time went.
+- `simulated`: a journey through services, agents and SimPy entities, as `lab.breakdown` sees it.
+- `queued`: what became of the queue messages in a simulation.
+- `traced`: a journey through the spans of an application, or through imported traces.
+
+`sequence_rows` derives a sequence diagram, and `ids` completes the prefix of an id.
+"""

@@ -1,0 +1,273 @@
+"""A sequence diagram: a lifeline for each agent, and a row for each message or outage."""
+
+from __future__ import annotations
+
+import re
+from bisect import bisect_left, bisect_right
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias
+
+import msgspec
+
+from foundation_lab.charts.palette import (
+    BLACK,
+    BLUE,
+    CREAM,
+    GREEN,
+    GREY,
+    RED,
+    SKY,
+    WHITE,
+    translucent,
+)
+from foundation_lab.charts.plotly.reading import from_plotly
+from foundation_lab.charts.plotly.writing import base_layout, label
+from foundation_lab.units.formatting import duration_text
+
+if TYPE_CHECKING:
+    from foundation_lab.charts.drawing.chart import Chart
+
+ROW_PIXELS: Final = 26
+ROWS_BETWEEN_NAMES: Final = 18
+"""The names are repeated so often that a window of 500 pixels always shows them."""
+
+_Parts: TypeAlias = tuple[list[dict[str, Any]], dict[str, Any]]
+
+_COLOURS: Final = {"handled": GREEN, "waiting": BLUE, "in_flight": GREY, "dropped": RED}
+
+_LONG_NUMBER: Final = re.compile(r"(?<![\w.])\d+\.\d{5,}(?!\d|\.\d)")
+"""A number with more decimals than people write, which is not part of a name or a version."""
+
+_DIGITS: Final = 4
+"""The significant digits of such a number. With three, close bids would often look equal."""
+
+
+class Row(msgspec.Struct, frozen=True):
+    """One row of a diagram.
+
+    Attributes:
+        kind: ``message``, ``down``, ``up``, ``fold`` or ``note``.
+        time: Its time in seconds; of a fold, that of its first message.
+        text: Its plain text.
+        data: For a message, its row of `analytics.messages`, or at least `from`, `to`, `kind`,
+            `body`, `outcome`, `reason` and `arrived`. For an outage or a restart, the `agent_id`.
+        messages: The number of messages that it stands for.
+    """
+
+    kind: str
+    time: float
+    text: str
+    data: dict[str, Any] = {}
+    messages: int = 0
+
+
+class Sequence(NamedTuple):
+    """The `rows` of a diagram, with its `title` and `note`, which are markup of plotly."""
+
+    rows: list[Row]
+    title: str = ""
+    note: str = ""
+
+    def chart(self) -> Chart:
+        """Return the diagram."""
+        return from_plotly(*self.traces_and_layout())
+
+    def traces_and_layout(self) -> _Parts:
+        """Return the diagram in the terms of plotly, in which its texts have tooltips too."""
+        return _Drawing(self.rows).parts(self.title, self.note)
+
+
+def places_of(rows: list[Row]) -> dict[str, int]:
+    """Return the position of each agent, in order of appearance."""
+    names = [row.data[end] for row in rows if row.kind == "message" for end in ("from", "to")]
+    names += [row.data["agent_id"] for row in rows if row.kind in {"down", "up"}]
+    return {name: place for place, name in enumerate(dict.fromkeys(names))}
+
+
+def rounded(text: str) -> str:
+    """Return a text in which long numbers have four significant digits, or two decimals.
+
+    >>> rounded("[3.149486049025154, 0.000123456, 1234.56789, 2.125] to 10.0.12345.1")
+    '[3.149, 0.0001235, 1234.57, 2.125] to 10.0.12345.1'
+    """
+
+    def short(found: re.Match[str]) -> str:
+        number = float(found[0])
+        return f"{number:.{_DIGITS}g}" if number < 10 ** (_DIGITS - 2) else f"{number:.2f}"
+
+    return _LONG_NUMBER.sub(short, text)
+
+
+class _Drawing:
+    """The parts of a figure, in which x is the position of an agent and y that of a row."""
+
+    def __init__(self, rows: list[Row]) -> None:
+        self.rows = rows
+        self.places = places_of(rows)
+        self.times = [round(row.time, 9) for row in rows]
+        # The names are not repeated for the last few rows.
+        self.named = range(0, max(len(rows) - ROWS_BETWEEN_NAMES // 3, 1), ROWS_BETWEEN_NAMES)
+        self.heights = [index + bisect_right(self.named, index) for index in range(len(rows))]
+        self.bottom = self.heights[-1] + 0.7
+        self.middle = (len(self.places) - 1) / 2
+        self.texts: list[dict[str, Any]] = []
+        self.traces = {
+            name: {"mode": "lines", "line": {"color": translucent(colour, 0.5), "width": 11}}
+            for name, colour in (("work", SKY), ("down", RED))
+        } | {
+            name: {"mode": "lines+markers", "line": {"color": colour, "width": 1.5}}
+            for name, colour in _COLOURS.items()
+        }
+        self.points: dict[str, list[tuple[Any, ...]]] = {name: [] for name in self.traces}
+
+    def parts(self, title: str, note: str) -> _Parts:
+        for index, (row, y) in enumerate(zip(self.rows, self.heights, strict=True)):
+            if index in self.named:
+                self._names(y - 1.2)
+            if row.kind == "message":
+                self._arrow(row, y)
+                self._work(index)
+            elif row.kind in {"fold", "note"}:
+                text = f"↻ {row.text}" if row.kind == "fold" else label(row.text, 80)
+                self._text(text, self.middle, y - 0.2, bgcolor=CREAM, borderpad=2)
+            else:
+                self._outage(index)
+        layout = base_layout(title, [note], round(130 + ROW_PIXELS * (self.bottom + 1)))
+        layout["title"] |= {"y": 1 - 28 / layout["height"], "yanchor": "bottom"}
+        axis = {"zeroline": False, "fixedrange": True}
+        layout |= {
+            "margin": {"l": 80, "r": 24, "t": 110, "b": 20},
+            "legend": {"orientation": "h", "x": 0, "y": 1, "yanchor": "bottom"},
+            "annotations": self.texts,
+            "xaxis": {
+                **axis,
+                "tickvals": list(self.places.values()),
+                "showticklabels": False,
+                "gridcolor": translucent(GREY, 0.6),
+                "range": [-0.5, len(self.places) - 0.5],
+            },
+            "yaxis": {
+                **axis,
+                "tickvals": self.heights,
+                "ticktext": [_time_text(row.time) for row in self.rows],
+                "tickfont": {"size": 11},
+                "showgrid": False,
+                "range": [self.bottom, -1],
+            },
+        }
+        if len(self.places) > 10:  # each name needs its room, even if the page must be scrolled
+            layout["width"] = 90 * len(self.places) + 100
+        return [self._trace(name) for name in self.traces if self.points[name]], layout
+
+    def _names(self, y: float) -> None:
+        longest = max(11, 110 // len(self.places))
+        for name, x in self.places.items():
+            style = {"font": {"size": 12, "color": WHITE}, "bgcolor": BLACK, "borderpad": 2}
+            self._text(label(name, longest), x, y, hovertext=label(name, 120), **style)
+
+    def _arrow(self, row: Row, y: float) -> None:
+        data = row.data
+        start, target = self.places[data["from"]], self.places[data["to"]]
+        head = "triangle-right" if target > start else "triangle-left"
+        tip = target - 0.05 if target > start else target + 0.05
+        loop = [(start + 0.25, y), (start + 0.25, y + 0.25), (tip, y + 0.25)]
+        path = [(start, y), *(loop if start == target else [(tip, y)])]
+        self._line(
+            data["outcome"], path, _tooltip(row), "x" if data["outcome"] == "dropped" else head
+        )
+        # A text that is longer than its arrow extends towards the middle of the figure.
+        is_left = (start + target) / 2 <= self.middle
+        self._text(
+            label(" ".join(row.text.split()), 56) + label(remarks_on(data)),
+            min(start, target) if is_left else max(start, target),
+            y,
+            xanchor="left" if is_left else "right",
+            xshift=18 if is_left else -18,
+            yshift=10,
+            hovertext=_tooltip(row),
+        )
+
+    def _work(self, index: int) -> None:
+        """Draw the receiver's work on a message, down to the last row before its end."""
+        data = self.rows[index].data
+        if not data.get("work") or data.get("handled") is None:
+            return
+        began, ended = round(data["handled"] - data["work"], 9), round(data["handled"], 9)
+        top: float = self.heights[index]
+        if began > round(data["arrived"], 9):  # the message waited for its receiver
+            top = self._height_at(began, data["to"]) + 0.1
+        bottom = max(self._height_at(ended, data["to"]), top + 0.3)
+        x = self.places[data["to"]]
+        tooltip = f"{duration_text(data['work'])} of work on {label(self.rows[index].text)}"
+        self._line("work", [(x, top), (x, bottom)], tooltip)
+
+    def _height_at(self, time: float, agent: str) -> float:
+        """Return the y of the agent's last message at a time, or else of the gap at that time."""
+        first, after = bisect_left(self.times, time), bisect_right(self.times, time)
+        own = [at for at in range(first, after) if self.rows[at].data.get("from") == agent]
+        return self.heights[own[-1]] if own else self.heights[max(first - 1, 0)] + 0.4
+
+    def _outage(self, index: int) -> None:
+        row, y = self.rows[index], self.heights[index] - 0.2
+        name = row.data["agent_id"]
+        x, is_down = self.places[name], row.kind == "down"
+        self._text(
+            label(row.text),
+            x,
+            y,
+            bordercolor=RED if is_down else GREEN,
+            borderpad=2,
+            bgcolor=WHITE,
+        )
+        if is_down:
+            later = zip(self.rows[index + 1 :], self.heights[index + 1 :], strict=True)
+            end = next((at for each, at in later if each.data.get("agent_id") == name), self.bottom)
+            self._line("down", [(x, y), (x, end)], f"{label(name)} is down")
+
+    def _text(self, text: str, x: float, y: float, **style: Any) -> None:
+        usual = {"font": {"size": 12}, "bgcolor": "rgba(255,255,255,0.4)", "borderpad": 0}
+        if "bgcolor" in style:  # a template's text colour may not suit this background
+            usual["font"] = {"size": 12, "color": BLACK}
+        plain = text.replace("$", "&#36;")  # in a notebook, two dollar signs enclose a formula
+        self.texts.append({"text": plain, "x": x, "y": y, "showarrow": False} | usual | style)
+
+    def _line(
+        self, trace: str, path: list[tuple[float, float]], tooltip: str, head: str = "circle"
+    ) -> None:
+        self.points[trace] += [
+            *((x, y, tooltip, "circle", 4) for x, y in path[:-1]),
+            (*path[-1], tooltip, head, 11),
+            (None, None, "", "circle", 0),
+        ]
+
+    def _trace(self, name: str) -> dict[str, Any]:
+        x, y, tooltips, symbols, sizes = zip(*self.points[name], strict=True)
+        return self.traces[name] | {
+            "type": "scatter",
+            "name": name.replace("_", " "),
+            "x": x,
+            "y": y,
+            "text": tooltips,
+            "marker": {"symbol": symbols, "size": sizes, "opacity": 1, "line": {"width": 0}},
+            "hovertemplate": "%{text}<extra></extra>",
+        }
+
+
+def _time_text(seconds: float) -> str:
+    return f"{seconds:,.3f} s"
+
+
+def _tooltip(row: Row) -> str:
+    data = row.data
+    route = f"{data['from']} to {data['to']} at {_time_text(row.time)}"
+    if data["arrived"] is not None:
+        route += f", {duration_text(data['arrived'] - row.time)} in transit"
+    text = row.text if data["body"] is None else f"{data['kind']}: {data['body']}"
+    lines = (text + remarks_on(data), route, data.get("message_id"))
+    return "<br>".join(label(line, 140) for line in lines if line)
+
+
+def remarks_on(data: dict[str, Any]) -> str:
+    """Return why a message was dropped, and the truth behind a lie."""
+    reason = f" ({data['reason']})" if data["outcome"] == "dropped" else ""
+    truth = data.get("truth")
+    return reason if truth is None else f"{reason} (a lie, true: {rounded(truth)})"

@@ -1,0 +1,87 @@
+"""How a line of code that a view offers for copying refers to the view's recording."""
+
+from __future__ import annotations
+
+import sys
+from collections import deque
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from weakref import WeakValueDictionary
+
+from foundation_lab.errors import UnknownName
+from foundation_lab.recording.recording import Recording
+
+if TYPE_CHECKING:
+    from types import FrameType
+
+_DIGEST_LENGTH: Final = 12
+
+_TAKEN_NAMES: Final = {"analytics", "lab", "rows", "views"}
+"""The names that the offered code defines or imports, which would hide a variable."""
+
+_mentioned: Final[WeakValueDictionary[str, Recording]] = WeakValueDictionary()
+
+_unnamed: Final[deque[Recording]] = deque(maxlen=4)
+"""Keeps the latest recordings that have no variable, as in ``views.explore(lab.run(...))``."""
+
+
+class Code(NamedTuple):
+    """An `expression`, and the `imports` that must precede it in the same line."""
+
+    expression: str
+    imports: str = ""
+
+
+def code_for(recording: Recording) -> Code:
+    """Return the user's global variable for a recording, or else `code_by_digest`.
+
+    Names such as ``_`` and ``_12`` are skipped, because IPython soon reuses or drops them.
+    """
+    for name, value in _user_variables().items():
+        is_lasting = name.isidentifier() and not name.startswith("_")
+        if value is recording and is_lasting and name not in _TAKEN_NAMES:
+            return Code(name)
+    if not any(each is recording for each in _unnamed):
+        _unnamed.append(recording)
+    return code_by_digest(recording)
+
+
+def code_by_digest(recording: Recording) -> Code:
+    """Return code that does not depend on any variable's name, for a file."""
+    digest = recording.digest[:_DIGEST_LENGTH]
+    _mentioned[digest] = recording
+    return Code(
+        f"views.run_with_digest({digest!r})", "from foundation_lab.reporting import views; "
+    )
+
+
+def run_with_digest(digest: str) -> Recording:
+    """Return the recording whose `digest` starts with a text, whatever its variable is called.
+
+    Reports, and views of a run that has no variable, use this in the code that they offer. It finds
+    the recordings that they showed in this process, and those in your global variables.
+
+    Raises:
+        ValueError: If no such recording is in memory.
+
+    Examples:
+        >>> from foundation_lab import lab
+        >>> from foundation_lab.reporting import views
+        >>> run = lab.run("first_run", until=1)
+        >>> views.run_with_digest(run.digest[:12]).digest == run.digest
+        True
+    """
+    for value in (*_mentioned.values(), *_user_variables().values()):
+        if isinstance(value, Recording) and digest and value.digest.startswith(digest):
+            return value
+    raise UnknownName(
+        f"No recording with the digest {digest!r} is in memory. Load it or run it again, and "
+        "assign it to a variable: run = lab.load(path)."
+    )
+
+
+def _user_variables() -> dict[str, Any]:
+    """Return the global variables of the innermost code outside this package."""
+    frame: FrameType | None = sys._getframe()
+    while frame and str(frame.f_globals.get("__name__")).partition(".")[0] == "foundation_lab":
+        frame = frame.f_back
+    return {} if frame is None else dict(frame.f_globals)
