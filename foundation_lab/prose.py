@@ -43,6 +43,12 @@ class Legend(str):
     __slots__ = ()
 
 
+class Verbatim(str):
+    """A text that `sentence` must not capitalise, because it may begin with a name or a path."""
+
+    __slots__ = ()
+
+
 def statement_of(text: str) -> str:
     """Return a `Note` without its advice, or any other string unchanged."""
     return text.statement if isinstance(text, Note) else text
@@ -94,6 +100,8 @@ def wrapped(text: str, width: float) -> str:
 
 def sentence(clause: str) -> str:
     """Capitalise a clause and end it with a full stop. An empty string is returned unchanged."""
+    if isinstance(clause, Verbatim):
+        return clause
     stop = "" if clause.endswith((".", "?")) else "."
     return clause and f"{clause[0].upper()}{clause[1:]}{stop}"
 

@@ -103,12 +103,12 @@ def overview(
 
 def overview_of_run(run: Recording, clock: Clock | None = None) -> Overview | None:
     """Return the overview for a run's report, or ``None`` if the run has no work."""
-    return overview_of(run, Query(), for_report=True, clock=clock) if has_work(run) else None
+    return overview_of(run, Query(), for_report=True, clock=clock) if _has_work(run) else None
 
 
 def overview_of_runs(runs: Mapping[Any, Any]) -> Overview | None:
     """Return the overview for a report on some runs, if all have work and can share a time axis."""
-    if all(map(has_work, runs.values())) and len(set(map(has_unknown_unit, runs.values()))) == 1:
+    if all(map(_has_work, runs.values())) and len(set(map(has_unknown_unit, runs.values()))) == 1:
         return overview_of(runs, Query(), for_report=True)
     return None
 
@@ -156,8 +156,7 @@ def overview_of(
     return Overview._of(runs, card_of(runs, survey, objectives), objectives)
 
 
-def has_work(run: object) -> bool:
-    """Return whether something is a recording that has an overview."""
+def _has_work(run: object) -> bool:
     return isinstance(run, Recording) and not holds_series(run) and bool(explored_streams(run))
 
 

@@ -39,7 +39,10 @@ class Addition(NamedTuple):
 
 
 def headlines(evidence: Evidence) -> list[str]:
-    """Return the headlines on a drift and on a slow period, if the analyses found them."""
+    """Return the headlines on a drift and on a slow period, for an opening without incidents."""
+    has_incident = evidence.is_searched and evidence.search.found.start is not None
+    if has_incident or any(row.is_harmed for row in evidence.faults.rows):
+        return []
     if not evidence.has_streams:
         return []
     anomalies, trends = evidence.anomalies, evidence.trends
@@ -66,7 +69,7 @@ def additions(evidence: Evidence) -> Iterator[Addition]:
                 continue
             if is_restated(row, stated) or _is_stated_rise(row, evidence):
                 addition.restated.append(number)
-            else:
+            elif number or result.headline not in headlines(evidence):
                 addition.new.append(number)
             if row.get("shape") != "gradual":
                 stated.append(Incident(row["start"], row["end"], row.get("stream")))

@@ -54,9 +54,7 @@ def answer(evidence: Evidence) -> Answer:
     """Return what went wrong, when, and which service is probably the cause."""
     run = evidence.recording
     other = [*map(plain, other_trouble(evidence)), *_failed_checks(evidence)]
-    further: list[str] = []
     if evidence.search.found.start is None:
-        further = changes.headlines(evidence)
         headline, is_trouble = _without_incident(evidence, other)
     else:
         headline, is_trouble = _change(evidence), True
@@ -68,7 +66,7 @@ def answer(evidence: Evidence) -> Answer:
     elif evidence.requests.is_empty() and (totals := totals_of(run)):
         headline = f"{headline} {sentence(totals.text)}" if is_trouble else sentence(totals.text)
         is_trouble |= totals.failed > USUAL_FAILURES * totals.requests
-    return Answer(Card(headline, findings=further), is_trouble)
+    return Answer(Card(headline, findings=changes.headlines(evidence)), is_trouble)
 
 
 def reasons(evidence: Evidence) -> list[Line]:

@@ -15,6 +15,7 @@ from foundation_lab.reporting.findings import simulations
 from foundation_lab.reporting.findings.components import busy_workers
 
 if TYPE_CHECKING:
+    from foundation_lab.recording.recording import Recording
     from foundation_lab.reporting.findings.evidence import Evidence
     from foundation_lab.reporting.findings.wording import Answer, Line
 
@@ -51,7 +52,7 @@ def reasons(evidence: Evidence) -> list[Line]:
     return [*lines, *busy_workers(run), *agent_findings.reasons(run)]
 
 
-def is_minor(heading: str, evidence: Evidence) -> bool:
+def is_minor(heading: str, run: Recording) -> bool:
     """Return whether a reason belongs in the appendix."""
-    is_random_draw = heading == "Slowest request" and evidence.recording.facts.is_simulated
+    is_random_draw = heading == "Slowest request" and run.facts.is_simulated
     return heading in _MINOR or is_random_draw

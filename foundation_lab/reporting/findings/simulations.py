@@ -109,7 +109,8 @@ def reasons(evidence: Evidence) -> list[Line]:
     if reactions := reaction_lines(evidence.faults.findings, formatter_of(run)):
         lines.append(("Reactions", "\n".join(map(sentence, reactions))))
     if _is_about_a_model(evidence):
-        return [*lines, *waiting.evidence(run, batch_queues(run))]
+        lines += waiting.evidence(run, batch_queues(run))
+        return [line for line in lines if line != ("Note", f"made by {run.facts.function}.")]
     if len(evidence.requests):
         lines += errors(evidence, evidence.requests)
     lines += components.lost_messages(run)
@@ -151,8 +152,7 @@ def _remarks(evidence: Evidence) -> list[str]:
     """Return what is worth knowing, but need not be a problem."""
     run = evidence.recording
     remarks = slow_spans.on_slowdowns(run, evidence.slowdowns)
-    if not any(row.is_harmed for row in evidence.faults.rows):
-        remarks += changes.headlines(evidence)
+    remarks += changes.headlines(evidence)
     if not evidence.slowdowns and slow_spans.has_inner_spans(run) and evidence.breakdown:
         remarks += slow_spans.on_largest_stages(run, evidence.breakdown)
     return remarks

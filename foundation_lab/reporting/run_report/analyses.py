@@ -10,27 +10,27 @@ from typing import TYPE_CHECKING, Final
 
 from foundation_lab.analytics.analyses.breakdown.selection import leading_spans
 from foundation_lab.analytics.outcomes import Outcome
-from foundation_lab.analytics.overview.api import overview_of_run
 from foundation_lab.analytics.run_tables.catalogue import table_named
 from foundation_lab.documents.blocks import Figure, Paragraph, Role, Section
 from foundation_lab.documents.table import Table
 from foundation_lab.recording.objectives.stored import objectives_in
 from foundation_lab.reporting.findings import changes
-from foundation_lab.reporting.findings.opening import reasons
 from foundation_lab.reporting.findings.wording import LISTED
+from foundation_lab.reporting.run_report.request import Medium
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
-    from foundation_lab.analytics.explore.result import Analysis
     from foundation_lab.documents.blocks import Block
     from foundation_lab.documents.card import Card
     from foundation_lab.documents.result import Result
     from foundation_lab.recording.recording import Recording
-    from foundation_lab.reporting.findings.evidence import Evidence
     from foundation_lab.reporting.run_report.request import Request
 
-_RESTATED: Final = "The largest change is reported above. This analysis measures its own intervals."
+_RESTATED: Final = (
+    "the largest change is reported above",
+    "this analysis measures its own intervals",
+)
 
 _MOST_STREAMS: Final = 20
 """The streams of an import that a notebook cell or the terminal lists."""
@@ -48,7 +48,7 @@ def result_of(analyse: Callable[[Recording], Result]) -> Callable[[Request], Ite
 
 def overview(request: Request) -> Iterator[Section]:
     """Yield `lab.overview`, unless the run has no work."""
-    if (result := overview_of_run(request.run, request.clock)) is None:
+    if (result := request.overview) is None:
         return
     if objectives_in(request.run.facts):  # its headline would repeat their verdicts
         result = replace(result, _card=replace(result._card, headline=""))
@@ -78,13 +78,15 @@ def with_news(request: Request) -> Iterator[Section]:
     evidence = request.evidence
     if not evidence.has_streams:
         return
-    for result, new, restated in changes.additions(evidence):
-        if new:
-            card = _unless_restated(result._card, restated)
-            table = replace(card.table, excerpt=new[: LISTED + 1], selection="the largest new ones")
+    for result, new, _ in changes.additions(evidence):
+        if new:  # the headline describes the first row
+            card = result._card if new[0] == 0 else replace(result._card, headline="Other changes:")
+            table = replace(
+                card.table, excerpt=new[: LISTED + 1], selection="which are not described above"
+            )
             yield _section(result, replace(card, table=table).blocks())
-    if evidence.correlations is not None and _explains(evidence):
-        yield _section(evidence.correlations, _in_brief(evidence.correlations._card))
+    if evidence.correlations is not None and _explains(request):
+        yield _section(evidence.correlations, _in_brief(evidence.correlations._card, request))
 
 
 def without_news(request: Request) -> Iterator[Section]:
@@ -97,7 +99,7 @@ def without_news(request: Request) -> Iterator[Section]:
         is_contradicted = result is evidence.anomalies and result.outcome != Outcome.FOUND
         if not new and not (is_contradicted and evidence.incidents):
             yield _section(result, _unless_restated(result._card, restated).blocks())
-    if evidence.correlations is not None and not _explains(evidence):
+    if evidence.correlations is not None and not _explains(request):
         yield _section(evidence.correlations, evidence.correlations._card.blocks())
 
 
@@ -106,7 +108,7 @@ def breakdown(request: Request) -> Iterator[Section]:
     evidence = request.evidence
     if (result := evidence.breakdown) is None:
         return
-    blocks = _in_brief(result._card)
+    blocks = _in_brief(result._card, request)
     blocks.insert(-1, Figure(lambda: replace(result._chart(), notes=())))
     is_of_processes = evidence.has_entities and not leading_spans(request.run)
     title = "Lifetime breakdown" if is_of_processes else "Latency breakdown"
@@ -119,22 +121,24 @@ def _section(result: Result, blocks: list[Block]) -> Section:
 
 def _unless_restated(card: Card, restated: list[int]) -> Card:
     """Return a card without its headline if that gives other figures for a stated incident."""
-    return replace(card, headline=_RESTATED) if 0 in restated else card
+    return replace(card, headline="", details=_RESTATED) if 0 in restated else card
 
 
-def _in_brief(card: Card) -> list[Block]:
-    """Return the blocks of a card, with its table folded at the end."""
-    table = Section("Table", [card.table], is_folded=True)
-    return [*replace(card, table=Table()).blocks(), table]
+def _in_brief(card: Card, request: Request) -> list[Block]:
+    """Return the blocks of a card. A page folds its table, which then comes last."""
+    if request.medium is not Medium.PAGE:
+        return card.blocks()
+    folded = Section("Table", [card.table], is_folded=True)
+    return [*replace(card, table=Table()).blocks(), folded]
 
 
-def _explains(evidence: Evidence) -> bool:
+def _explains(request: Request) -> bool:
     """Return whether there is a correlation, other than the sources of errors in the findings."""
-    result: Analysis | None = evidence.correlations
+    result = request.evidence.correlations
     if result is None or result.frame.is_empty():
         return False
     first = result.frame.row(0, named=True)
-    headings = [heading for heading, _ in reasons(evidence)]
+    headings = [heading for heading, _ in request.reasons]
     lists_failures = any(heading.startswith(("Errors", "Failed ")) for heading in headings)
     is_repeated = lists_failures and first.get("failures") is not None
     return first["outcome"] == Outcome.FOUND and not is_repeated

@@ -5,7 +5,6 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from foundation_lab.analytics.overview.api import has_work
 from foundation_lab.analytics.run_tables.simpy_models import model_resources
 from foundation_lab.documents.blocks import Figure, Paragraph, Role, Section
 
@@ -31,14 +30,14 @@ def own_metrics(request: Request) -> Iterator[Section]:
 
 def first_chart(request: Request) -> Iterator[Section]:
     """Yield a figure in place of the overview, if the run has no work."""
-    if not has_work(request.run) and (first := next(_of_components(request), None)):
+    if request.overview is None and (first := next(_of_components(request), None)):
         yield first
 
 
 def components(request: Request) -> Iterator[Section]:
     """Yield the charts of resources, components and imported metrics, apart from `first_chart`."""
     sections = _of_components(request)
-    if not has_work(request.run):
+    if request.overview is None:
         next(sections, None)
     return sections
 

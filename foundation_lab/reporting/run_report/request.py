@@ -4,18 +4,23 @@ from __future__ import annotations
 
 from dataclasses import KW_ONLY, dataclass
 from enum import Flag, auto
+from functools import cached_property
 from typing import TYPE_CHECKING
 
+from foundation_lab.analytics.overview.api import overview_of_run
 from foundation_lab.output.pages import OF_MARKDOWN
+from foundation_lab.reporting.findings.opening import reasons
 from foundation_lab.units.clock import Clock
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
     from pathlib import Path
 
+    from foundation_lab.analytics.overview.result import Overview
     from foundation_lab.documents.blocks import Section
     from foundation_lab.recording.recording import Recording
     from foundation_lab.reporting.findings.evidence import Evidence
+    from foundation_lab.reporting.findings.wording import Line
     from foundation_lab.telemetry.metrics import Metric
 
 
@@ -65,3 +70,13 @@ class Request:
         if self.wall_clock:
             self.run.clock.origin("wall_clock=True")  # raises if there is none
         return Clock() if self.wall_clock is False else self.run.clock
+
+    @cached_property
+    def overview(self) -> Overview | None:
+        """The result of `lab.overview`, unless the run has no work."""
+        return overview_of_run(self.run, self.clock)
+
+    @cached_property
+    def reasons(self) -> list[Line]:
+        """The findings that support the opening."""
+        return reasons(self.evidence)

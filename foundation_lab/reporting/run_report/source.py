@@ -9,7 +9,7 @@ import msgspec
 
 from foundation_lab.documents.blocks import Listing, Paragraph, Role, Section
 from foundation_lab.documents.table import Table
-from foundation_lab.prose import code
+from foundation_lab.prose import Verbatim, code
 from foundation_lab.recording import overview
 from foundation_lab.recording.missing_data import ends_early
 from foundation_lab.recording.texts.redaction import HIDDEN
@@ -69,7 +69,7 @@ def origin(request: Request) -> Iterator[Section]:
     run, facts = request.run, request.run.facts
     blocks: list[Block]
     if facts.files:
-        blocks = list(_files(facts))
+        blocks = list(_files(facts, _period(request)))
     elif facts.is_simulated:
         blocks = list(_reproduction(request))
     else:
@@ -92,23 +92,27 @@ def what_was_read(request: Request) -> Iterator[Block]:
     run, facts = request.run, request.run.facts
     yield Paragraph([caution_on(estimates_in(run))], Role.CAUTION)
     if not facts.files:
-        yield Paragraph([facts.error or ""], Role.FOOTER)
+        yield _as_it_is(facts.error or "")
         if request.evidence.is_simpy_model:
-            yield from (Paragraph([note], Role.FOOTER) for note in overview.understood(facts))
+            yield from (_as_it_is(note) for note in overview.understood(facts))
         counts = [(event_text(name), count) for name, count in run.counts.items()]
         table = Table.of({"event": TEXT, "count": COUNT}, counts)
         yield Section(f"{len(run):,} events", [table], is_folded=True)
         return
     notes = {printable(note) for note in facts.notes} - {*facts.doubts}
     texts = overview.understood(facts)
-    yield from (Paragraph([text], Role.CAUTION) for text in texts if text not in notes)
-    others = [Paragraph([text], Role.FOOTER) for text in texts if text in notes]
+    yield from (_as_it_is(text, Role.CAUTION) for text in texts if text not in notes)
+    others = [_as_it_is(text) for text in texts if text in notes]
     yield Section("What was read", others, is_folded=True)
 
 
 def unquoted(unread: str) -> str:
     """Return where a file could not be read and why, without the quoted lines and values."""
     return _QUOTATION.sub(HIDDEN, unread)
+
+
+def _as_it_is(text: str, role: Role = Role.FOOTER) -> Paragraph:
+    return Paragraph([Verbatim(text)], role)
 
 
 def _length(run: Recording) -> str:
@@ -140,9 +144,9 @@ def cautions_on_recording(run: Recording) -> Iterator[str]:
     yield from facts.doubts
 
 
-def _files(facts: Facts) -> Iterator[Block]:
+def _files(facts: Facts, period: str) -> Iterator[Block]:
     yield Paragraph([f"imported from {first_few(list(facts.files), _NAMED_FILES)}"])
-    yield from (Paragraph([note], Role.FOOTER) for note in facts.notes if note not in facts.doubts)
+    yield from (_as_it_is(note) for note in facts.notes if note not in {*facts.doubts, period})
     unread = Listing("\n".join(map(unquoted, facts.unread)))
     yield Section("What could not be read", [unread], is_folded=True)
 

@@ -15,6 +15,7 @@ from foundation_lab.units.values import Formatter
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Iterator, Sequence
 
+    from foundation_lab.analytics.overview.result import Overview
     from foundation_lab.documents.blocks import Block
     from foundation_lab.documents.table import Table
     from foundation_lab.reporting.run_report.request import Request
@@ -31,11 +32,13 @@ _ROUTES: Final = 6
 
 _PERCENTILES: Final = {METRICS[name].label for name in KEY_PERCENTILES}
 
+_OF_RESOURCES: Final = {"utilisation", "mean queue", "mean wait"}
 _IN_OVERVIEW: Final = {
     "clients": {"success", "throughput", *_PERCENTILES},
-    "usage": {"utilisation", "mean queue", "mean wait"},
+    "usage": _OF_RESOURCES,
+    "model_resources": _OF_RESOURCES,
 }
-"""The columns that only a workbook has, because the overview displays the same figures."""
+"""The columns whose figures the overview has too."""
 
 _OF_ROUTES: Final = {"route", "service", "requests", "error rate", *_PERCENTILES}
 
@@ -46,7 +49,8 @@ def named(names: Sequence[str]) -> Callable[[Request], Iterator[Section]]:
     def content(request: Request) -> Iterator[Section]:
         for name in names:
             table = catalogue.table_named(request.run, name).head(MOST_ROWS)
-            table = _hiding(table, _IN_OVERVIEW.get(name, ()))
+            if name in _IN_OVERVIEW and _is_in_overview(table, request.overview):
+                table = _hiding(table, _IN_OVERVIEW[name])
             if request.wall_clock is False and isinstance(table.write, Formatter):
                 table = replace(table, write=replace(table.write, clock=request.clock))
             yield Section(catalogue.title_of(request.run, name), [table], anchor=table.name)
@@ -72,7 +76,16 @@ def in_cell(request: Request) -> Iterator[Block]:
         yield Section(title, [catalogue.table_named(run, name).head(_FOLDED_ROWS)], is_folded=True)
 
 
+def _is_in_overview(table: Table, overview: Overview | None) -> bool:
+    """Return whether the overview has each row of a table, apart from the total of the clients."""
+    if overview is None or not len(table):
+        return False
+    names = {*overview.frame["stream"], *overview.resources["resource"], "all"}
+    return names.issuperset(table.columns[0].values)
+
+
 def _hiding(table: Table, names: Collection[str]) -> Table:
+    """Return a table with some columns that only a workbook has."""
     columns = [
         replace(column, is_displayed=False) if column.name in names else column
         for column in table.columns

@@ -6,9 +6,10 @@ from typing import TYPE_CHECKING, Literal
 
 from foundation_lab.analytics.objectives.run_verdicts import verdict_table
 from foundation_lab.documents.blocks import Paragraph, Section
+from foundation_lab.prose import Verbatim
 from foundation_lab.recording.failures.cautions import cautions_on_failures
 from foundation_lab.recording.missing_data import gaps_in
-from foundation_lab.reporting.findings.opening import answer, is_minor, reasons
+from foundation_lab.reporting.findings.opening import answer, is_minor
 from foundation_lab.reporting.run_report.request import Medium
 
 if TYPE_CHECKING:
@@ -41,15 +42,13 @@ def opening(request: Request) -> Iterator[Section]:
 
 def findings(request: Request) -> Iterator[Section]:
     """Yield the evidence for the opening."""
-    evidence = request.evidence
-    lines = (line for line in reasons(evidence) if not is_minor(line[0], evidence))
+    lines = (line for line in request.reasons if not is_minor(line[0], request.run))
     yield Section("Findings", _listed(lines), anchor="evidence")
 
 
 def notes(request: Request) -> Iterator[Section]:
     """Yield the remarks on the method, and the findings that need no action."""
-    evidence = request.evidence
-    lines = (line for line in reasons(evidence) if is_minor(line[0], evidence))
+    lines = (line for line in request.reasons if is_minor(line[0], request.run))
     yield Section("Notes", _listed(lines), anchor="method")
 
 
@@ -62,6 +61,6 @@ def _may_miss_trouble(evidence: Evidence) -> bool:
 
 def _listed(lines: Iterable[Line]) -> list[Section]:
     return [
-        Section(heading, [Paragraph([each]) for each in text.split("\n")])
+        Section(heading, [Paragraph([Verbatim(each)]) for each in text.split("\n")])
         for heading, text in lines
     ]
