@@ -89,6 +89,7 @@ class _Writer:
 
     def __init__(self, *, is_page: bool) -> None:
         self._is_page = is_page
+        self._title = ""  # of the latest section, which a chart need not repeat
         self.scripts: dict[str, None] = {}
 
     def blocks(self, blocks: Sequence[Block], depth: int) -> str:
@@ -129,6 +130,7 @@ class _Writer:
     def _section(self, section: Section, depth: int) -> str:
         """Return a section, or nothing if it has no content. A page frames the outermost ones."""
         is_framed = self._is_page and not depth
+        self._title = section.title
         # What an outermost folded section hides is framed in its place.
         content = self.blocks(section.blocks, 0 if is_framed and section.is_folded else depth + 1)
         if not content:
@@ -156,7 +158,7 @@ class _Writer:
         if isinstance(drawn, Markup):
             self.scripts |= dict.fromkeys(drawn.scripts)
             return f'<div class="part">{drawn.html}</div>'
-        graphic = graphic_of(drawn)
+        graphic = graphic_of(drawn, has_title=drawn.title != self._title)
         self.scripts |= dict.fromkeys(graphic.scripts)
         return graphic.fragment() if self._is_page else graphic.output()
 

@@ -8,7 +8,7 @@ from importlib.resources import files
 from typing import TYPE_CHECKING
 
 from foundation_lab.charts.page.graphic import script_of, style_of
-from foundation_lab.charts.svg.elements import safe, theme_rules
+from foundation_lab.charts.svg.elements import safe
 from foundation_lab.documents import html
 
 if TYPE_CHECKING:
@@ -41,7 +41,7 @@ def page(title: str, body: str, generator: str, scripts: tuple[str, ...] = ()) -
 <meta name="viewport" content="width=device-width, initial-scale=1">
 <meta name="generator" content="{generator}">
 <title>{safe(title)}</title>
-<style>{style_of(scripts)}{style}{theme_rules()}</style>
+<style>{style_of(scripts)}{style}</style>
 </head>
 <body class="fl-page">
 {body}

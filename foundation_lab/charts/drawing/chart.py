@@ -79,6 +79,11 @@ class Axis:
     dated_by: str = ""
 
     @property
+    def has_names(self) -> bool:
+        """Whether it labels rows or columns. The labels of a small panel are values with units."""
+        return self.scale == "category" or (bool(self.tick_labels) and self.most_ticks is None)
+
+    @property
     def full_title(self) -> str:
         """The title as it is displayed."""
         is_dated = self.title and self.dated_by

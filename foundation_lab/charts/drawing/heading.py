@@ -1,4 +1,4 @@
-"""The title and the subtitle of a picture, in lines that fit. Neither plotly nor SVG wraps text."""
+"""The title of a picture, and the headings of its panels. Neither plotly nor SVG wraps text."""
 
 from __future__ import annotations
 
@@ -6,12 +6,14 @@ import re
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
+from foundation_lab.charts.drawing.marks import Label, Position, Share
 from foundation_lab.charts.drawing.texts import (
     LONGEST_TOOLTIP,
     shortened,
     text_height,
     text_width,
 )
+from foundation_lab.charts.palette import BLACK, SOFT
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
@@ -20,6 +22,8 @@ if TYPE_CHECKING:
 
 TITLE_SIZE: Final = 18
 SUBTITLE_SIZE: Final = 12
+_HEADING_SIZE: Final = 13
+SMALL_HEADING_SIZE: Final = 11
 
 _WIDTH: Final = 760
 """The pixels of a line by `text_width`. Real text is a tenth narrower, and with its indentation
@@ -48,6 +52,25 @@ def with_heading_wrapped(chart: Chart) -> Chart:
         height=chart.height + room,
         margins=chart.margins._replace(top=chart.margins.top + room),
     )
+
+
+def headings_of(chart: Chart) -> list[Label]:
+    """Return the heading of each panel, and above those, the name of each row of panels."""
+    labels = []
+    for panel in chart.panels:
+        corner = Position(Share(panel.across[0]), Share(panel.upward[1]))
+        label = Label(panel.heading, corner, BLACK, size=_HEADING_SIZE, panel=None)
+        label = replace(label, side="left", edge="bottom")
+        if panel.heading:
+            is_small = panel.x.most_ticks is not None
+            labels.append(
+                replace(label, colour=SOFT, size=SMALL_HEADING_SIZE) if is_small else label
+            )
+        if panel.row and panel.across[0] == 0:
+            above = text_height(panel.heading, SMALL_HEADING_SIZE) + 3 if panel.heading else 1
+            at = corner._replace(right=6 - chart.margins.left, up=round(above))
+            labels.append(replace(label, text=panel.row, at=at))
+    return labels
 
 
 def _height(title: str, subtitle: str) -> float:

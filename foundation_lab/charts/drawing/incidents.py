@@ -110,6 +110,14 @@ def label_of(faults: Sequence[Fault]) -> str:
     return shortened(plain(name_faults(pairs)), LONGEST_TITLE)
 
 
+def bands_of(chart: Chart) -> dict[tuple[Value, Value], str]:
+    """Return the label of each period with a fault; faults of the same period share one."""
+    at_once: dict[tuple[Value, Value], list[Fault]] = {}
+    for fault in chart.faults:
+        at_once.setdefault((fault.start, fault.end), []).append(fault)
+    return {span: label_of(faults) for span, faults in at_once.items()}
+
+
 def with_incidents_drawn(chart: Chart) -> Chart:
     """Return the chart with marks and guides in place of its faults and alerts.
 
@@ -142,15 +150,13 @@ class _Band(NamedTuple):
 
 
 def _bands(chart: Chart) -> list[_Band]:
-    """Return a band for each period of a fault; faults of the same period share one.
+    """Return a band for each period of a fault.
 
     All labels stand in one line. They are the names if these fit, and otherwise numbers that the
     legend explains. If not even numbers fit, only the legend names the faults.
     """
-    at_once: dict[tuple[Value, Value], list[Fault]] = {}
-    for fault in chart.faults:
-        at_once.setdefault((fault.start, fault.end), []).append(fault)
-    names = [label_of(faults) for faults in at_once.values()]
+    at_once = bands_of(chart)
+    names = list(at_once.values())
     numbers = {name: str(number) for number, name in enumerate(dict.fromkeys(names), 1)}
     boxes = [period(*span, FAULT_FILL, outline=_FAULT_OUTLINE, panel=None) for span in at_once]
     starts = [start for start, _ in at_once]

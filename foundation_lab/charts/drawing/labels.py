@@ -6,6 +6,7 @@ entry in the legend. So the names of one axis or legend are shortened together.
 
 from __future__ import annotations
 
+import re
 from collections import defaultdict
 from itertools import takewhile
 from typing import TYPE_CHECKING, Final
@@ -17,6 +18,11 @@ if TYPE_CHECKING:
 
 _LONGEST_ENDING: Final = 24
 """The characters that are added to tell two labels apart: enough for three words."""
+
+_SHORTEST_START: Final = 8
+"""The characters of a row's name that even a narrow screen shows."""
+
+_LAST_WORD: Final = re.compile(r"[^\W_]{1,6}$")
 
 
 def labels_of(names: Iterable[str], longest: int = LONGEST_NAME) -> dict[str, str]:
@@ -44,6 +50,25 @@ def labels_of(names: Iterable[str], longest: int = LONGEST_NAME) -> dict[str, st
 def _shared_prefix(names: Sequence[str]) -> str:
     columns = takewhile(lambda letters: len(set(letters)) == 1, zip(*names, strict=False))
     return "".join(letters[0] for letters in columns)
+
+
+def split_at_difference(labels: Sequence[str]) -> list[tuple[str, str]]:
+    """Return each label as a start that may be cut short, and an end that tells it from others.
+
+    >>> split_at_difference(["mobile_client_eu", "mobile_client_us", "batch"])
+    [('mobile_client_', 'eu'), ('mobile_client_', 'us'), ('batch', '')]
+    """
+    alike = defaultdict(list)
+    for label in labels:
+        alike[label[:_SHORTEST_START]].append(label)
+    shared = {start: _shared_prefix(group) for start, group in alike.items()}
+    parts = []
+    for label in labels:
+        prefix = shared[label[:_SHORTEST_START]]
+        is_distinct = len(set(alike[label[:_SHORTEST_START]])) == 1
+        at = len(label) if is_distinct else len(_LAST_WORD.sub("", prefix))
+        parts.append((label[:at], label[at:]))
+    return parts
 
 
 def row_labels(names: Sequence[str], longest: int = LONGEST_NAME) -> list[str]:

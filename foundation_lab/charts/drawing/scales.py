@@ -99,7 +99,7 @@ class Scale:
 
     def text_at(self, share: float) -> str:
         """Return the value at a share of the length."""
-        number = self._number_at(share)
+        number = self.number_at(share)
         if self.axis.scale == "category":
             names = {place: name for name, place in self._categories.items()}
             return names.get(round(number), "")
@@ -115,7 +115,8 @@ class Scale:
         ticks = map(Tick, self.shares(np.array(list(labels))).tolist(), labels.values())
         return [tick for tick in ticks if 0 <= round(tick.share, _DIGITS) <= 1]
 
-    def _number_at(self, share: float) -> float:
+    def number_at(self, share: float) -> float:
+        """Return the number at a share of the length."""
         first, last = self._ends()
         position = first + share * (last - first)
         return float(10**position if self.axis.scale == "log" else position)
@@ -163,7 +164,7 @@ class Scale:
             return dict(zip(self.numbers(axis.ticks).tolist(), texts, strict=False))
         if axis.scale == "category":
             return {place: name for name, place in self._categories.items()}
-        low, high = sorted([self._number_at(0), self._number_at(1)])
+        low, high = sorted([self.number_at(0), self.number_at(1)])
         if axis.scale == "date":
             return _date_labels(low, high, most)
         if axis.scale == "log" and round(high / low, _DIGITS) >= 10:

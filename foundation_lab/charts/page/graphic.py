@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
-from foundation_lab.charts.svg.elements import PICTURE_WIDTH, safe
-from foundation_lab.charts.svg.page import picture
+from foundation_lab.charts.page.layout import layout_of
+from foundation_lab.charts.svg.elements import PICTURE_WIDTH, safe, theme_rules
 
 if TYPE_CHECKING:
     from foundation_lab.charts.drawing.chart import Chart
@@ -94,11 +94,12 @@ class Graphic:
         return f'<div class="fl-view">{content}{script}</div>'
 
 
-def graphic_of(figure: Chart | Graphic) -> Graphic:
-    """Return a chart as a page shows it."""
+def graphic_of(figure: Chart | Graphic, *, has_title: bool = True) -> Graphic:
+    """Return a chart as a page shows it, with its notes but without its finding."""
     if isinstance(figure, Graphic):
         return figure
-    return Graphic(figure.title, f'<div class="figure">{picture(figure)}</div>', figure.height)
+    html, height, data = layout_of(figure, figure.title if has_title else "")
+    return Graphic(figure.title, html, height, data, ("chart.js",))
 
 
 @cache
@@ -139,7 +140,7 @@ def script_of(further: tuple[str, ...]) -> str:
 def style_of(scripts: tuple[str, ...]) -> str:
     """Return the style sheet of all graphics, followed by those that belong to some scripts."""
     names = (name.removesuffix(".js") + ".css" for name in ("view.js", *scripts))
-    return "".join(asset(name) for name in names if (_ASSETS / name).is_file())
+    return "".join(asset(name) for name in names if (_ASSETS / name).is_file()) + theme_rules()
 
 
 def _json(data: object) -> str:

@@ -11,7 +11,12 @@ from typing import Any, Final, TypeAlias, assert_never
 import numpy as np
 
 from foundation_lab.charts.drawing.chart import USUAL_MARGINS, Axis, Chart, Panel
-from foundation_lab.charts.drawing.heading import SUBTITLE_SIZE, TITLE_SIZE, with_heading_wrapped
+from foundation_lab.charts.drawing.heading import (
+    SUBTITLE_SIZE,
+    TITLE_SIZE,
+    headings_of,
+    with_heading_wrapped,
+)
 from foundation_lab.charts.drawing.incidents import with_incidents_drawn
 from foundation_lab.charts.drawing.marks import (
     Arrow,
@@ -390,8 +395,8 @@ def _plain(value: Value) -> float | str:
 
 def _guides(chart: Chart) -> Attributes:
     shapes: list[Attributes] = []
-    annotations = [_heading(panel) for panel in chart.panels if panel.heading]
-    for guide in chart.guides:
+    annotations: list[Attributes] = []
+    for guide in [*headings_of(chart), *chart.guides]:
         match guide:
             case Box():
                 is_listed = any(shape.get("name") == escaped(guide.name) for shape in shapes)
@@ -406,20 +411,6 @@ def _guides(chart: Chart) -> Attributes:
             case _:
                 assert_never(guide)
     return {"shapes": shapes, "annotations": annotations}
-
-
-def _heading(panel: Panel) -> Attributes:
-    return {
-        "text": escaped(panel.heading),
-        "xref": "paper",
-        "yref": "paper",
-        "x": panel.across[0],
-        "y": panel.upward[1],
-        "xanchor": "left",
-        "yanchor": "bottom",
-        "showarrow": False,
-        "font": {"size": 13},
-    }
 
 
 def _box(box: Box, *, is_listed: bool) -> Attributes:

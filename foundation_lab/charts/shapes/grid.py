@@ -10,13 +10,14 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 import numpy as np
 
 from foundation_lab.charts.drawing import chart
-from foundation_lab.charts.drawing.chart import Axis, Chart, Margins
+from foundation_lab.charts.drawing.chart import Axis, Chart, Margins, RunTime
+from foundation_lab.charts.drawing.heading import SMALL_HEADING_SIZE
 from foundation_lab.charts.drawing.labels import row_labels
-from foundation_lab.charts.drawing.marks import Band, Heat, Label, Line, Position, Share
+from foundation_lab.charts.drawing.marks import Band, Heat, Line
 from foundation_lab.charts.drawing.scales import round_step
 from foundation_lab.charts.drawing.texts import LONGEST_TITLE, text_height, text_width
 from foundation_lab.charts.drawing.time_units import in_own_units
-from foundation_lab.charts.palette import RED, SOFT, translucent
+from foundation_lab.charts.palette import RED, translucent
 from foundation_lab.charts.shapes.curve_marks import Pen
 from foundation_lab.charts.shapes.curves import Panel
 from foundation_lab.charts.shapes.lines import scale_of
@@ -41,8 +42,6 @@ _LANE_HEIGHT: Final = 6
 _HEAT_ROW_HEIGHT: Final = 15
 _ROOM_OF_TICKS: Final = 58
 _BETWEEN_HEAT_MAPS: Final = 24
-_NAME_SIZE: Final = 13
-_HEADING_SIZE: Final = 11
 _NAME_HEIGHT: Final = 20
 _TICKS_HEIGHT: Final = 22
 _USUAL_WIDTH: Final = 720
@@ -121,31 +120,29 @@ def grid(
     pitch = (1 + gap) / columns
     height = sum(_above(own[0]) + own[0].height + _below(own[0]) for own in cells) - _TICKS_HEIGHT
     x = replace(time.axis, range=tuple(positions(time, period)), most_ticks=_TIME_TICKS)
+    x = replace(x, time=None if write.in_model_time else RunTime(write.clock, *period))
 
     panels: list[chart.Panel] = []
     marks: list[Mark] = []
-    labels, top = [], height
+    top = height
     # All panels get the ticks of the leader, and a lane has none.
     leader = [cell.y.is_visible for own in cells for cell in own].index(True)
     for name, own in zip(row_labels([row.name for row in rows], LONGEST_TITLE), cells, strict=True):
         top -= _above(own[0])
-        at = Position(Share(0), Share(1), right=6 - left, up=_above(own[0]) - _NAME_HEIGHT + 1)
-        labels.append(_text(name, at, len(panels), _NAME_SIZE))
         for column, cell in enumerate(own):
             number = len(panels)
             panels.append(
                 chart.Panel(
                     replace(x, title=x.title * (own is cells[-1]), is_visible=cell.y.is_visible),
                     cell.y,
+                    cell.heading,
+                    row=name,
                     across=(column * pitch, min((column + 1) * pitch - gap, 1)),
                     upward=(max(top - cell.height, 0) / height, top / height),
                     follows=None if number == leader else leader,
                 )
             )
             marks += [replace(mark, panel=number) for mark in cell.marks]
-            if cell.heading:
-                at = Position(Share(0), Share(1), up=2)
-                labels.append(replace(_text(cell.heading, at, number, _HEADING_SIZE), colour=SOFT))
         top -= own[0].height + _below(own[0])
     listed = {mark.name: mark for mark in reversed(marks) if mark.in_legend}
     drawn = Chart(
@@ -154,7 +151,6 @@ def grid(
         notes=remarks,
         panels=panels,
         marks=[replace(mark, in_legend=listed.get(mark.name) is mark) for mark in marks],
-        guides=labels,
         has_joint_tooltip=not names,
         height=height + margins.top + margins.bottom,
         margins=margins,
@@ -248,12 +244,8 @@ def _shading(spans: Sequence[Span], time: Time, top: float, opacity: float) -> l
 def _above(cell: _Cell) -> int:
     if not cell.heading:
         return _NAME_HEIGHT
-    return _NAME_HEIGHT + round(text_height(cell.heading, _HEADING_SIZE)) + 2
+    return _NAME_HEIGHT + round(text_height(cell.heading, SMALL_HEADING_SIZE)) + 2
 
 
 def _below(cell: _Cell) -> int:
     return _TICKS_HEIGHT if cell.y.is_visible else 4
-
-
-def _text(text: str, at: Position, panel: int, size: int) -> Label:
-    return Label(text, at, size=size, side="left", edge="bottom", panel=panel)

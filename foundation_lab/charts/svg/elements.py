@@ -96,17 +96,15 @@ def stroke(
     )
 
 
-def area(
-    path: str, colour: str, outline: str | None = None, width: float = 1, tip: str = ""
-) -> str:
-    """Return the area within a path, with a tooltip if there is a `tip`."""
+def area(path: str, colour: str, outline: str | None = None, width: float = 1) -> str:
+    """Return the area within a path."""
     attributes = f'd="{path}" {painted("fill", colour)}'
     if outline and width:
         attributes += (
             f' {painted("stroke", outline)} stroke-width="{width:g}"'
             ' vector-effect="non-scaling-stroke"'
         )
-    return _element("path", attributes, tip)
+    return f"<path {attributes}/>"
 
 
 def rectangle(xs: Iterable[float], ys: Iterable[float]) -> str:
@@ -115,15 +113,15 @@ def rectangle(xs: Iterable[float], ys: Iterable[float]) -> str:
     return f"M{x0:.1f} {y0:.1f}H{x1:.1f}V{y1:.1f}H{x0:.1f}z"
 
 
-def marker(x: str, y: str, symbol: Symbol, size: float, tip: str = "") -> str:
+def marker(x: str, y: str, symbol: Symbol, size: float) -> str:
     """Return a marker at a position with a unit; it has the colour of the group around it."""
     if symbol == "circle":
-        return _element("circle", f'cx="{x}" cy="{y}" r="{size / 2:g}"', tip)
+        return f'<circle cx="{x}" cy="{y}" r="{size / 2:g}"/>'
     outline = _SYMBOLS.get(symbol.removesuffix("-open"), _CIRCLE)
     attributes = f'd="{outline}" transform="scale({size / _SYMBOL_SIZE:g})"'
     if symbol.endswith("-open"):
         attributes += ' fill-opacity="0" stroke-width="2"'
-    return pinned(x, y, _element("path", attributes, tip))
+    return pinned(x, y, f"<path {attributes}/>")
 
 
 def markers(colour: str, content: str) -> str:
@@ -175,9 +173,3 @@ def text(
             f"{painted('fill', colour)}>{safe(line)}</text>"
         )
     return drawn
-
-
-def _element(tag: str, attributes: str, tip: str) -> str:
-    if not tip:
-        return f"<{tag} {attributes}/>"
-    return f"<{tag} {attributes}><title>{safe(tip)}</title></{tag}>"

@@ -35,11 +35,11 @@ if TYPE_CHECKING:
     from foundation_lab.charts.drawing.scales import Numbers, Scale, Tick
     from foundation_lab.charts.svg.coordinates import Placed, Plot
 
-_MOST_BAR_TOOLTIPS: Final = 200
-"""The number of bars above which they are too narrow to point at, and share one path."""
-
 _MOST_LINE_MARKERS: Final = 50
 """The number of points above which their markers would hide a line and its dashes."""
+
+_TIGHT: Final = 0.8
+"""The share of `text_width`, which is an upper bound, that a text usually takes."""
 
 _INTERVAL_WIDTH: Final = 2
 _BELOW_MARKER: Final = 12
@@ -90,7 +90,7 @@ class Frame:
             case Line():
                 drawn = self._line(mark, xs, ys)
             case Points():
-                drawn = self._points(mark, placed, xs, ys)
+                drawn = self._points(mark, xs, ys)
             case Bars():
                 drawn = self._bars(mark, xs, ys)
             case Band():
@@ -115,39 +115,25 @@ class Frame:
         if sum(map(len, runs)) > _MOST_LINE_MARKERS:
             lone = [run[0] for run in runs if len(run) == 1]  # a line does not show these points
             marked_ys = np.where(np.isin(np.arange(len(marked_ys)), lone), marked_ys, np.nan)
-        return drawn + self._markers(line.marker, line.colour, xs[0], marked_ys, tips=())
+        return drawn + self._markers(line.marker, line.colour, xs[0], marked_ys)
 
     def _down_to_zero(self, xs: Numbers, ys: Numbers) -> Numbers:
         """Return a line that begins and ends at 0, or at the edge of a logarithmic scale."""
-        zero = self._height * (1 - np.nan_to_num(_share_of(0, self._plot.y)))
+        zero = self._height * (1 - np.nan_to_num(share_of(0, self._plot.y)))
         return np.array([[xs[0], *xs, xs[-1]], [zero, *ys, zero]])
 
-    def _points(self, points: Points, placed: Placed, xs: Numbers, ys: Numbers) -> str:
-        tips = [self._tip(points, placed, n) for n in range(len(points.x))]
+    def _points(self, points: Points, xs: Numbers, ys: Numbers) -> str:
         drawn = self._intervals(points, xs, ys)
-        drawn += self._markers(points.marker, points.colour, xs[0], ys[0], tips)
+        drawn += self._markers(points.marker, points.colour, xs[0], ys[0])
         for label, x, y in zip(points.labels, xs[0], ys[0], strict=False):
             drawn += self._pinned(x, y, elements.text(label, 0, _BELOW_MARKER, edge="top"))
         return drawn
 
-    def _tip(self, points: Points, placed: Placed, n: int) -> str:
-        parts = [points.texts[n]] if points.texts else []
-        if points.shows_values:
-            in_rows = self._plot.y.axis.scale == "category"
-            value = placed.xs[0, n] if in_rows else placed.ys[0, n]
-            if (self._plot.x if in_rows else self._plot.y).axis.scale in {"linear", "log"}:
-                parts = [*(parts or [points.name]), f"{value:.4g} {points.unit}".rstrip()]
-        return ": ".join(filter(None, parts))
-
-    def _markers(
-        self, marker: Marker, colour: str, xs: Numbers, ys: Numbers, tips: Sequence[str]
-    ) -> str:
+    def _markers(self, marker: Marker, colour: str, xs: Numbers, ys: Numbers) -> str:
         sizes = np.broadcast_to(marker.size, len(xs))
         symbols = np.broadcast_to(marker.symbol, len(xs))
         drawn = (
-            elements.marker(
-                *self._percent(xs[n], ys[n]), symbols[n], sizes[n], tips[n] if tips else ""
-            )
+            elements.marker(*self._percent(xs[n], ys[n]), symbols[n], sizes[n])
             for n in np.flatnonzero(np.isfinite(xs + ys) & (sizes > 0)).tolist()
         )
         return elements.markers(colour, "".join(drawn))
@@ -170,25 +156,15 @@ class Frame:
         is_visible = np.isfinite(xs + ys).all(axis=0)
         if not bars.rim:
             is_visible &= (xs[0] != xs[1]) & (ys[0] != ys[1])
-        paths = {
-            n: elements.rectangle(xs[:, n], ys[:, n]) for n in np.flatnonzero(is_visible).tolist()
-        }
-        if bars.texts and len(paths) <= _MOST_BAR_TOOLTIPS:
-            shapes = [(path, bars.texts[n]) for n, path in paths.items()]
-        else:
-            tip = f"{bars.name}: {len(paths):,} times" if bars.texts else ""
-            shapes = [("".join(paths.values()), tip)]
-        areas = (
-            elements.area(path, bars.colour, bars.colour, bars.rim, tip) for path, tip in shapes
-        )
+        path = "".join(elements.rectangle(xs[:, n], ys[:, n]) for n in np.flatnonzero(is_visible))
+        area = path and elements.area(path, bars.colour, bars.colour, bars.rim)
         labels = (self._bar_label(bars, n, xs[:, n], ys[:, n]) for n in range(len(bars.labels)))
-        return self._stretched("".join(areas)) + "".join(labels)
+        return self._stretched(area) + "".join(labels)
 
     def _bar_label(self, bars: Bars, n: int, xs: Numbers, ys: Numbers) -> str:
         label = bars.labels[n]
         if bars.starts is not None:
-            fits = text_width(label) <= abs(xs[1] - xs[0])
-            return self._pinned(xs.mean(), ys.mean(), elements.text(label, 0, 0)) if fits else ""
+            return self._within(label, xs.mean(), ys.mean(), abs(xs[1] - xs[0]))
         if bars.is_horizontal:
             behind = elements.text(label, _BESIDE_BAR, 0, "left", size=11)
             return self._pinned(xs[1], ys.mean(), behind)
@@ -213,9 +189,9 @@ class Frame:
             areas.append(elements.area("".join(cells), colour_scale.shade(heat, step)))
         x_middles, y_middles = (xs[:-1] + xs[1:]) / 2, (ys[:-1] + ys[1:]) / 2
         labels = (
-            self._pinned(x, y, elements.text(label, 0, 0))
+            self._within(label, x, y, room)
             for y, row in zip(y_middles, heat.labels, strict=False)
-            for x, label in zip(x_middles, row, strict=False)
+            for x, room, label in zip(x_middles, np.abs(np.diff(xs)), row, strict=False)
         )
         return self._stretched("".join(areas)) + "".join(labels)
 
@@ -267,12 +243,20 @@ class Frame:
     # -- Positions ---------------------------------------------------------------------------------
 
     def _pixels(self, position: Position) -> tuple[float, float]:
-        x = self._width * _share_of(position.x, self._plot.x)
-        y = self._height * (1 - _share_of(position.y, self._plot.y))
+        x = self._width * share_of(position.x, self._plot.x)
+        y = self._height * (1 - share_of(position.y, self._plot.y))
         return x + position.right, y - position.up
 
     def _percent(self, x: float, y: float) -> tuple[str, str]:
         return f"{100 * x / self._width:.2f}%", f"{100 * y / self._height:.2f}%"
+
+    def _within(self, label: str, x: float, y: float, room: float) -> str:
+        """Return a label if it fits into its bar or cell. A page hides it in a narrower panel."""
+        needed = _TIGHT * text_width(label)
+        if not 0 < needed <= room:
+            return ""
+        drawn = self._pinned(x, y, elements.text(label, 0, 0))
+        return f'<g class="fitting" style="--least:{self._width * needed / room:.0f}px">{drawn}</g>'
 
     def _pinned(self, x: float, y: float, content: str) -> str:
         if not content or not math.isfinite(x + y):
@@ -283,7 +267,7 @@ class Frame:
         return shapes and elements.stretched(shapes, self._width, self._height, clips=False)
 
 
-def _share_of(value: Value | Share, scale: Scale) -> float:
+def share_of(value: Value | Share, scale: Scale) -> float:
     """Return a position as a share of the length of an axis."""
     return value.value if isinstance(value, Share) else scale.share(value)
 

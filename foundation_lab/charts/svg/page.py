@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Final, NamedTuple
 
 from foundation_lab.charts.drawing.chart import USUAL_MARGINS, Chart, Panel
-from foundation_lab.charts.drawing.heading import TITLE_SIZE, with_heading_wrapped
+from foundation_lab.charts.drawing.heading import TITLE_SIZE, headings_of, with_heading_wrapped
 from foundation_lab.charts.drawing.incidents import with_incidents_drawn
 from foundation_lab.charts.drawing.scales import Tick
 from foundation_lab.charts.drawing.texts import shortened, text_height, text_width
@@ -128,11 +128,10 @@ def _panels(chart: Chart, plots: list[Plot], whole: Area) -> str:
             axes.append(area.filled(frame.grid(_x_ticks(panel, plot), plot.y.ticks(_Y_TICKS))))
             axes.append(_x_labels(panel, plot, area))
         axes.append(_y_labels(panel, plot, area))
-        axes.append(text(panel.heading, area.left, area.top, "left", "bottom", size=13))
         contents.append(area.clipped(frame.content(guides)))
         remarks.append(area.filled(frame.remarks(guides)))
     over_all = Frame(plots[0], whole.width, whole.height)
-    guides = [guide for guide in chart.guides if guide.panel is None]
+    guides = [guide for guide in [*headings_of(chart), *chart.guides] if guide.panel is None]
     behind = whole.clipped(over_all.boxes(guides))
     in_front = whole.clipped(over_all.rules(guides)) + whole.filled(over_all.remarks(guides))
     return "".join([*axes, behind, *contents, *remarks, in_front])

@@ -1,48 +1,181 @@
-function chart(view, data) { // tooltips and zoom
-  const { clock, share } = data, [tip, brush] = [element("output"), element("i")];
-  const out = view.querySelector("button"), place = (n) => (n * share - from) / span;
-  const showPart = zoomer(view, out, clock, share, data.ticks), isHeat = view.querySelector(".heat");
-  let from = 0, span = 1, now = 0, anchor;
-  function follow(...part) {
-    showPart(...([from, span] = part));
-    tip.remove();
-  }
-  const announce = data.timeline ? linkZoom(view, follow) : () => {};
-  function zoom(middle, width) {
-    const wide = Math.min(Math.max(width, 4 * share), 1);
-    follow(clamp(middle - wide / 2, 1 - wide), wide);
-    announce(from, span);
-  }
-  out.onclick = () => zoom(0.5, 1);
-  all(view, ".panel").forEach((panel, n) => {
-    function show(at, row = 0) { // a heat map has a line for each row
-      now = Math.max(clamp(at, Math.min(Math.floor((from + span) / share - 0.5), clock.length - 1)), Math.floor(from / share));
-      const lines = (data.values[n] ?? []).map(([name, values]) => `${name}: ${values[now] ?? "none"}`);
-      tip.textContent = [clock[now], ...(isHeat ? [lines[Math.floor(row * lines.length)]] : lines)].join("\n");
-      const box = panel.getBoundingClientRect(), isOnTheRight = box.left + box.width * place(now) > innerWidth / 2;
-      tip.style = `left:${100 * place(now + 0.5)}%;top:${isHeat ? 100 * row : 0}%;translate:${isOnTheRight ? -100 : 0}%`;
-      if (lines.length) panel.append(tip);
-    }
-    panel.onpointerdown = (event) => { panel.setPointerCapture(event.pointerId); anchor = shareAt(event); };
-    panel.onpointermove = (event) => {
-      const at = shareAt(event), { top, height } = panel.getBoundingClientRect();
-      const row = clamp((event.clientY - top) / height, 0.9999);
-      if (!panel.hasPointerCapture(event.pointerId)) return show(Math.floor((from + span * at) / share), row);
-      brush.className = "brush";
-      brush.style = `left:${100 * Math.min(anchor, at)}%;width:${100 * Math.abs(at - anchor)}%`;
-      panel.append(brush);
+// The tooltips and the zoom of a chart. `tooltips.py` explains tracks and stops.
+const WIDTH = 10000; // the positions in the data are shares of a panel, times this
+const NARROWEST = 0.02; // the least share of an axis that a zoom shows
+const DRAG = 8; // the pixels from which a press is a drag, and not a click or tap
+const GAP = 12; // the pixels between a point and its tooltip
+
+function stopsOf(track, lists) {
+  const ys = lists[track.y];
+  return lists[track.left].map((left, n) => {
+    const y = ys[n % ys.length], [id, code] = track.requests[n] ?? [];
+    const lines = track.lines.map(([name, texts]) => [name, lists[texts][n]]).filter(([, text]) => text);
+    return {
+      left: left / WIDTH,
+      right: lists[track.right][n] / WIDTH,
+      y: y === null ? null : y / WIDTH,
+      heading: lists[track.headings][n],
+      lines: lines.map(([name, text]) => (name ? `${name}: ${text}` : text)),
+      absent: `${track.lines.length === 1 && track.lines[0][0] ? `${track.lines[0][0]}: ` : ""}no value`,
+      request: id && { id, code: lists[code].join(id) },
     };
-    panel.onpointerup = (event) => {
-      const at = shareAt(event), width = Math.abs(at - anchor);
-      if (brush.isConnected && width > 0.01) zoom(from + (span * (anchor + at)) / 2, span * width);
-    };
-    panel.onlostpointercapture = () => brush.remove();
-    panel.onkeydown = ({ key }) => {
-      if (key === "+" || key === "-") zoom((now + 0.5) * share, Math.min(span * (key === "+" ? 0.5 : 2), 1));
-      show(now + (key === "ArrowRight") - (key === "ArrowLeft"));
-    };
-    panel.onpointerleave = panel.onblur = () => tip.remove();
   });
 }
 
-forViews((view, data) => data.values, chart);
+// Puts a tooltip beside a point of the screen: to its right or left, or else below or above it.
+function placeBeside(tip, x, y, plot) {
+  tip.style = "left:0;top:0";
+  const { width, height } = tip.getBoundingClientRect(), room = plot.getBoundingClientRect();
+  const first = Math.max(room.left, 0), last = Math.min(room.right, document.documentElement.clientWidth);
+  const bottom = Math.min(innerHeight, Math.max(room.bottom, room.top + height));
+  let left = x + GAP + width <= last ? x + GAP : x - GAP - width, top = y - height / 2;
+  if (left < first) {
+    left = first + clamp(x - width / 2 - first, last - first - width);
+    top = y - 2 * GAP - height >= Math.max(room.top, 0) ? y - 2 * GAP - height : y + 2 * GAP;
+    top = Math.min(top, innerHeight - height);
+  } else top = Math.max(Math.min(top, bottom - height), room.top);
+  tip.style = `left:${left - room.left}px;top:${Math.max(top, 0) - room.top}px`;
+}
+
+// Returns the labels for a part of an axis, from the coarsest set of ticks that has enough there.
+function ticksFor(sets, from, span, pixels) {
+  const visible = sets.map(([first, step, texts]) => texts
+    .map((text, n) => ({ text, at: (first + n * step - from) / span }))
+    .filter(({ at }) => at > -0.001 && at < 1.001));
+  const ticks = visible.find((each) => each.length > 2) ?? visible.at(-1) ?? [];
+  const widest = 7 * Math.max(...ticks.map(({ text }) => text.length)) + GAP;
+  const every = Math.ceil(widest / (pixels * (ticks[1]?.at - ticks[0]?.at || 1)));
+  return ticks.filter((_, n) => n % every === 0).map(({ text, at }) => element("span", { style: `left:${100 * at}%` }, text));
+}
+
+function chart(view, data) {
+  const plot = view.querySelector(".plot"), out = plot.querySelector(".zooming button");
+  const axes = all(plot, ".axis"), wholeAxes = axes.map((axis) => [...axis.children]);
+  const tip = element("output"), cursor = element("i", { className: "cursor" });
+  const brush = element("i", { className: "brush" });
+  let from = 0, span = 1, isPinned = false;
+  const visibleAt = (share) => (share - from) / span;
+
+  function hide() {
+    isPinned = false;
+    tip.remove();
+    cursor.remove();
+  }
+
+  function follow(...part) {
+    [from, span] = part;
+    hide();
+    out.hidden = span === 1;
+    plot.classList.toggle("zoomed", span < 1);
+    plot.style.setProperty("--left", `${(-100 * from) / span}%`);
+    plot.style.setProperty("--width", `${100 / span}%`);
+    axes.forEach((axis, n) => {
+      axis.replaceChildren(...(span === 1 ? wholeAxes[n] : ticksFor(data.zoom.ticks, from, span, axis.clientWidth)));
+    });
+  }
+  const announce = data.zoom?.seconds ? linkZoom(view, follow, data.zoom.seconds) : () => {};
+  function zoom(middle, width) {
+    if (!data.zoom) return;
+    const wide = Math.min(Math.max(width, NARROWEST), 1);
+    follow(clamp(middle - wide / 2, 1 - wide), wide);
+    announce(from, span);
+  }
+  if (out) out.onclick = () => zoom(0.5, 1);
+
+  function show(panel, stop, pointer, pins) {
+    const slack = stop.left < stop.right ? -1 : WIDTH / 200; // an alert is a moment, and so is a point
+    const periods = data.periods.filter(([start, end]) => (start === end
+      ? WIDTH * stop.left - Math.max(slack, 0) <= start && start <= WIDTH * stop.right + slack
+      : start < WIDTH * stop.right && WIDTH * stop.left < end));
+    const lines = [...(stop.lines.length ? stop.lines : [stop.absent]), ...new Set(periods.map((each) => each[2]))];
+    tip.replaceChildren(element("b", {}, stop.heading), element("span", {}, lines.join("\n")));
+    isPinned = Boolean(pins && stop.request);
+    tip.className = isPinned ? "pinned" : "";
+    if (isPinned) tip.append(element("code", {}, stop.request.code));
+    else if (stop.request) tip.append(element("small", {}, "click or press Enter for its trace"));
+
+    const [left, right] = [stop.left, stop.right].map((share) => clamp(visibleAt(share), 1));
+    cursor.className = stop.y === null ? "cursor" : "cursor level";
+    cursor.style = `left:${100 * left}%;width:${100 * (right - left)}%;--y:${100 * stop.y}%`;
+    panel.append(cursor);
+    plot.append(tip);
+    const box = panel.getBoundingClientRect();
+    const x = pointer?.clientX ?? box.left + (box.width * (left + right)) / 2;
+    placeBeside(tip, x, pointer?.clientY ?? box.bottom - box.height * (stop.y ?? 0.5), plot);
+    if (isPinned) pageOf(view).dispatchEvent(new CustomEvent("fl-request", { detail: { id: stop.request.id } }));
+  }
+
+  all(plot, ".panel").forEach((panel, number) => {
+    let tracks, row = 0, column = 0, pressedAt;
+    const allTracks = () => (tracks ??= data.tracks[number].map((track) => stopsOf(track, data.lists)));
+    const isVisible = (stop) => visibleAt(stop.right) >= -1e-6 && visibleAt(stop.left) <= 1 + 1e-6;
+    const current = () => allTracks()[row]?.[column];
+
+    // Selects the visible stop with the least distance, and returns it.
+    function select(distance) {
+      let least = Infinity;
+      allTracks().forEach((stops, inRow) => stops.forEach((stop, inColumn) => {
+        const own = isVisible(stop) ? distance(stop, inRow, inColumn) : Infinity;
+        if (own < least) [least, row, column] = [own, inRow, inColumn];
+      }));
+      return least < Infinity ? current() : undefined;
+    }
+    const beside = (stop, share) => Math.max(stop.left - share, share - stop.right, 0);
+
+    function point(event, pins) {
+      const box = panel.getBoundingClientRect(), share = from + span * shareAt(event);
+      // In rows, the row counts before the place in it. A dot wins over lines only if it is near.
+      const weight = panel.closest(".named") ? 1000 : 1;
+      const stop = select((each) => Math.hypot(
+        (beside(each, share) * box.width) / span,
+        each.y === null ? GAP : weight * (box.bottom - each.y * box.height - event.clientY)));
+      if (stop) show(panel, stop, event, pins);
+    }
+
+    panel.onpointerdown = (event) => {
+      if (event.button) return;
+      panel.setPointerCapture(event.pointerId);
+      pressedAt = shareAt(event);
+    };
+    panel.onpointermove = (event) => {
+      const at = shareAt(event), width = Math.abs(at - pressedAt);
+      if (data.zoom && panel.hasPointerCapture(event.pointerId) && width * panel.clientWidth > DRAG) {
+        hide();
+        brush.style = `left:${100 * Math.min(pressedAt, at)}%;width:${100 * width}%`;
+        panel.append(brush);
+      } else if (!isPinned && event.pointerType !== "touch") point(event);
+    };
+    panel.onpointerup = (event) => {
+      if (!panel.hasPointerCapture(event.pointerId)) return;
+      const at = shareAt(event);
+      if (brush.isConnected) zoom(from + (span * (pressedAt + at)) / 2, span * Math.abs(at - pressedAt));
+      else point(event, true);
+    };
+    panel.onlostpointercapture = () => brush.remove();
+    panel.onpointerleave = (event) => { if (!isPinned && event.pointerType !== "touch") hide(); };
+    panel.onblur = () => { if (!isPinned && cursor.parentNode === panel && !panel.matches(":hover")) hide(); };
+
+    panel.onkeydown = (event) => {
+      const { key } = event, middle = current() ? (current().left + current().right) / 2 : from + span / 2;
+      const steps = { ArrowLeft: -1, ArrowRight: 1, Home: -WIDTH, End: WIDTH }[key];
+      const rows = { ArrowUp: -1, ArrowDown: 1 }[key];
+      if (event.ctrlKey || event.metaKey || event.altKey) return;
+      if (key === "Escape") return hide();
+      if (!steps && !rows && !["+", "-", "Enter"].includes(key)) return;
+      event.preventDefault();
+      if (key === "+" || key === "-") zoom(middle, span * (key === "+" ? 0.5 : 2));
+      const moves = cursor.parentNode === panel || Math.abs(steps) > 1; // the first key shows where it is
+      const toRow = row + (moves && rows ? rows : 0), toColumn = column + (moves && steps ? steps : 0);
+      const wrongWay = (inRow) => (moves && rows && (inRow - row) * rows <= 0 ? WIDTH : 0);
+      const stop = select((each, inRow, inColumn) => WIDTH * (Math.abs(inRow - toRow) + wrongWay(inRow))
+        + (rows ? beside(each, middle) : Math.abs(inColumn - toColumn) / 2));
+      if (!stop) return;
+      show(panel, stop);
+      if (stop.y !== null) cursor.scrollIntoView({ block: "nearest" }); // a panel of rows can be long
+      show(panel, stop, undefined, key === "Enter");
+    };
+  });
+
+  document.addEventListener("pointerdown", (event) => { if (!event.composedPath().includes(tip)) hide(); });
+}
+
+forViews((view, data) => data.tracks, chart);

@@ -1,0 +1,415 @@
+"""A chart as HTML that adapts to any width, with the data for its tooltips and its zoom.
+
+Shapes are SVG that stretches, and labels are HTML that keeps its size. ``chart.css`` wraps the rows
+of panels on a narrow screen, and ``chart.js`` zooms by widening the content of the panels.
+"""
+
+from __future__ import annotations
+
+import math
+from itertools import pairwise
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
+
+from foundation_lab.charts.drawing.incidents import FAULT_FILL, bands_of, label_of
+from foundation_lab.charts.drawing.labels import split_at_difference
+from foundation_lab.charts.drawing.marks import Bars, Box, Label, Points, Share
+from foundation_lab.charts.drawing.scales import Tick
+from foundation_lab.charts.drawing.texts import some_names, text_width
+from foundation_lab.charts.page.rulers import Ruler
+from foundation_lab.charts.page.tooltips import WIDTH, Lists, packed, tracks_of
+from foundation_lab.charts.palette import ALERT_COLOUR, RED, RESOLVED_COLOUR
+from foundation_lab.charts.svg import elements
+from foundation_lab.charts.svg.coordinates import plots_of
+from foundation_lab.charts.svg.elements import PICTURE_WIDTH, safe
+from foundation_lab.charts.svg.frame import Frame, share_of
+from foundation_lab.charts.svg.legend import KEY_WIDTH, Key, keys_of, swatch
+from foundation_lab.prose import sentences
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Sequence
+
+    from foundation_lab.charts.drawing.chart import Chart, Panel
+    from foundation_lab.charts.drawing.marks import Guide
+    from foundation_lab.charts.drawing.scales import Scale
+    from foundation_lab.charts.svg.coordinates import Plot
+
+_TICKS: Final = 5
+_TICKS_IN_GRID: Final = 4
+_MOST_COLUMN_NAMES: Final = 12
+_TICKS_WHEN_ZOOMED: Final = (12, 40, 120)
+"""The ticks of the whole axis in ever finer sets, from which the script picks one."""
+
+# Sizes in pixels. Those of texts follow from ``chart.css``.
+_TEXT: Final = 11
+_LINE: Final = 16
+_AXIS: Final = 19
+_NAME: Final = 20
+_BETWEEN_ROWS: Final = 6
+_BESIDE_LABELS: Final = 10
+_NARROW_PANEL: Final = 180
+_WIDEST_OVERHANG: Final = 110
+_HIGHEST_OVER_TIME: Final = 190
+_HIGHEST_IN_STACK: Final = 120
+
+_LONGEST_NOTES: Final = 1_000
+
+_ZOOM_CONTROL: Final = (
+    '<div class="zooming control"><small>drag or press + to zoom</small>'
+    '<button hidden="">zoom out</button></div>'
+)
+
+
+class Layout(NamedTuple):
+    """The HTML of a chart, its height in pixels in a picture, and the data for its script."""
+
+    html: str
+    height: int
+    data: dict[str, Any]
+
+
+class _Cell(NamedTuple):
+    """A panel with its content.
+
+    Attributes:
+        y: Its vertical axis, or that of the first panel in its row if it shares that one's names.
+        guides: Those within the panel.
+        margins: The labels beside it, by the side.
+        height: In pixels.
+    """
+
+    panel: Panel
+    plot: Plot
+    y: Ruler
+    guides: Sequence[Guide]
+    margins: dict[str, list[Label]]
+    height: int
+
+    @property
+    def is_sharing(self) -> bool:
+        return self.y.scale is not self.plot.y
+
+    @property
+    def ticks(self) -> Sequence[Tick]:
+        """The labels on its left."""
+        if left := self.margins["left"]:
+            return [Tick(share_of(each.at.y, self.plot.y), each.text) for each in left]
+        if not (self.panel.y.is_labelled or self.is_sharing):
+            return []
+        most = min(_TICKS, max(self.height // (2 * _LINE), 2))
+        return self.y.ticks(self.panel.y.most_ticks or most)
+
+
+class _Period(NamedTuple):
+    """A fault or an alert between two shares of the horizontal axis, with its class in CSS."""
+
+    start: float
+    end: float
+    text: str
+    style: str
+
+
+def layout_of(chart: Chart, title: str) -> Layout:
+    """Return a chart below a title, which may be empty."""
+    rows = _rows(chart)
+    cells = [cell for row in rows for cell in row]
+    columns = max(map(len, rows))
+    periods = list(_periods(chart, cells[0].plot.x))
+    zoom = _zoom([cell.plot.x for cell in cells])
+    keys, notes = _keys(chart), sentences(chart.notes) if chart.notes else ""
+
+    drawn = "".join(_row(row, columns, periods) for row in rows)
+    html = (
+        f'<div class="plot themed" style="{_sizes(rows, columns)}">'
+        + (f'<p class="title">{safe(title)}</p>' if title else "")
+        + f'<div class="keys">{_legend(keys)}{_ZOOM_CONTROL if zoom else ""}</div>{drawn}'
+        + (f'<p class="soft">{safe(notes, _LONGEST_NOTES)}</p>' if notes else "")
+        + "</div>"
+    )
+    texts = [title, "    ".join(f"MM{key.text}" for key in keys), notes]
+    height = sum(_lines(text, PICTURE_WIDTH) * _NAME for text in texts) + 2 * _LINE
+    height += sum(_height(row, columns) for row in rows)
+
+    lists = Lists()
+    tracks = [[packed(track, lists) for track in tracks_of(cell.plot, cell.y)] for cell in cells]
+    named = [*periods, *_named_boxes(chart, cells[0].plot.x)]
+    spans = [(round(WIDTH * start), round(WIDTH * end), text) for start, end, text, _ in named]
+    data = {"tracks": tracks, "lists": lists.all(), "periods": spans, "zoom": zoom}
+    return Layout(html, height, data)
+
+
+def _rows(chart: Chart) -> list[list[_Cell]]:
+    """Return the panels row by row. One that lies over another gets a row of its own."""
+    rows: dict[tuple[float, bool], list[_Cell]] = {}
+    for number, (panel, plot) in enumerate(zip(chart.panels, plots_of(chart), strict=True)):
+        bottom, top = panel.upward
+        row = rows.setdefault((-round(top, 6), panel.is_overlay), [])
+        y = Ruler(plot.y)
+        if row and row[0].y.has_names and not panel.y.is_labelled:
+            y = row[0].y
+        height = round((top - bottom) * (chart.height - chart.margins.top - chart.margins.bottom))
+        if panel.x.time and not y.has_names:  # a page has many of these
+            height = min(height, _HIGHEST_IN_STACK if chart.panels[1:] else _HIGHEST_OVER_TIME)
+        guides: list[Guide] = []
+        margins: dict[str, list[Label]] = {"left": [], "right": [], "top": []}
+        for guide in (each for each in chart.guides if _belongs_to(each, number)):
+            if isinstance(guide, Label) and (side := _margin_of(guide, panel)):
+                margins[side].append(guide)
+            else:
+                guides.append(guide)
+        row.append(_Cell(panel, plot, y, guides, margins, height))
+    return [rows[place] for place in sorted(rows)]
+
+
+def _margin_of(label: Label, panel: Panel) -> str:
+    """Return the side on which a label names a row or column from outside the panel, if it does.
+
+    A picture has margins of a fixed size for these. A page must make room for them itself.
+    """
+    x, y, right, up = label.at
+    if panel.y.has_names and not isinstance(y, Share):
+        if x == Share(0) and right < 0:
+            return "left"
+        if x == Share(1) and right > 0:
+            return "right"
+    if panel.x.has_names and not isinstance(x, Share) and y == Share(1) and up > 0:
+        return "top"
+    return ""
+
+
+def _belongs_to(guide: Guide, panel: int) -> bool:
+    """Return whether a panel draws a guide. Of those over all panels, texts appear only once."""
+    if guide.panel is None:
+        return panel == 0 or not isinstance(guide, Label)
+    return guide.panel == panel
+
+
+# -- Rows and panels -------------------------------------------------------------------------------
+
+
+def _row(row: Sequence[_Cell], columns: int, periods: Sequence[_Period]) -> str:
+    name = f"<b>{safe(row[0].panel.row)}</b>" if row[0].panel.row else ""
+    cells = "".join(_cell(cell, columns, periods) for cell in row)
+    style = "panels" + " named" * row[0].y.has_names + " several" * (columns > 1)
+    return f'<div class="{style}">{name}{cells}</div>'
+
+
+def _cell(cell: _Cell, columns: int, periods: Sequence[_Period]) -> str:
+    panel, heading = cell.panel, _heading(cell.panel)
+    frame = Frame(cell.plot, PICTURE_WIDTH / columns, cell.height)
+    marks = frame.grid((), cell.ticks) + frame.content(cell.guides)
+    remarks = frame.remarks(cell.guides)
+    content = "".join(map(_stripe, periods)) + f'<svg class="marks">{marks}</svg>'
+    content += f"<svg>{remarks}</svg>" if remarks else ""
+    above = f"<small>{'<br/>'.join(map(safe, heading.splitlines()))}</small>" if heading else ""
+    if top := cell.margins["top"]:
+        above += _names([Tick(share_of(each.at.x, cell.plot.x), each.text) for each in top])
+    label = ", ".join(filter(None, [panel.row, *heading.splitlines()])) or "chart"
+    style = "cell" + " bare" * (not panel.x.is_visible) + " sharing" * cell.is_sharing
+    return (
+        f'<div class="{style}"><div class="above">{above}</div>'
+        f'<div class="panel" tabindex="0" role="group" aria-label="{safe(label)}" '
+        f'style="height:{cell.height}px">{_y_axis(cell)}{_results(cell)}'
+        f'<div class="zoom"><div>{content}</div></div></div>{_x_axis(cell, columns)}</div>'
+    )
+
+
+def _heading(panel: Panel) -> str:
+    return ", ".join(filter(None, [panel.heading, panel.y.title]))
+
+
+def _y_axis(cell: _Cell) -> str:
+    ticks, indents = cell.ticks, _indents(cell)
+    texts = [safe(tick.text) for tick in ticks]
+    if cell.y.has_names:  # where room is short, the start of a name gives way before its end
+        parts = split_at_difference([tick.text for tick in ticks])
+        texts = [f"<s>{safe(start)}</s>{end and f'<u>{safe(end)}</u>'}" for start, end in parts]
+    labels = ""
+    for n, (tick, text) in enumerate(zip(ticks, texts, strict=True)):
+        indent = f";left:min({indents[n]:g}px,{indents[n] / 3:.0f}%)" if indents else ""
+        labels += f'<span style="bottom:{100 * tick.share:z.4g}%{indent}">{text}</span>'
+    return f'<div class="scale">{labels}</div>'
+
+
+def _indents(cell: _Cell) -> list[float]:
+    """Return the pixels by which each label in the left margin is indented."""
+    offsets = [label.at.right for label in cell.margins["left"]]
+    least = min(offsets, default=0)
+    return [offset - least for offset in offsets]
+
+
+def _results(cell: _Cell) -> str:
+    """Return the labels in the right margin."""
+    labels = ""
+    for label in cell.margins["right"]:
+        bottom = 100 * share_of(label.at.y, cell.plot.y)
+        style = ' class="failed"' if label.colour == RED else ""
+        labels += f'<span{style} style="bottom:{bottom:z.4g}%">{safe(label.text)}</span>'
+    return labels and f'<div class="scale results">{labels}</div>'
+
+
+def _has_x_axis(panel: Panel, columns: int) -> bool:
+    """Return whether a panel has labels below it. In a grid, which wraps, each needs its own."""
+    return panel.x.is_visible and (panel.x.is_labelled or columns > 1)
+
+
+def _x_axis(cell: _Cell, columns: int) -> str:
+    if not _has_x_axis(cell.panel, columns):
+        return ""
+    x = Ruler(cell.plot.x)
+    ticks = x.ticks(_TICKS if columns == 1 else _TICKS_IN_GRID)
+    least = max((text_width(tick.text, _TEXT) for tick in ticks), default=0) / _gap(ticks)
+    labels = "".join(
+        f'<span style="left:{100 * share:z.1f}%">{safe(text)}</span>' for share, text in ticks
+    )
+    axis = f'<div class="axis" style="--least:{least:.0f}px">{labels}</div>'
+    if x.has_names and least > _NARROW_PANEL / columns:
+        axis = _names(ticks)
+    title = _x_title(cell.panel)
+    return axis + (f'<small class="x-title">{safe(title)}</small>' if title else "")
+
+
+def _gap(ticks: Sequence[Tick]) -> float:
+    return min((abs(one.share - other.share) for one, other in pairwise(ticks)), default=1) or 1
+
+
+def _names(ticks: Sequence[Tick]) -> str:
+    """Return the names of columns. Each wraps within its column; of too many, some are skipped."""
+    step = math.ceil(len(ticks) / _MOST_COLUMN_NAMES)
+    width = 100 * _gap(ticks) * step
+    labels = "".join(
+        f'<span style="margin-left:{100 * share - width / 2:z.1f}%">{safe(text)}</span>'
+        for share, text in ticks[::step]
+    )
+    return f'<div class="names" style="--each:{width:.1f}%">{labels}</div>'
+
+
+def _x_title(panel: Panel) -> str:
+    """Return the title. The ticks of a run's time have units, so they need only its dating."""
+    if panel.x.time is None or not panel.x.title:
+        return panel.x.full_title
+    dating = f"work dated by its {panel.x.dated_by}" if panel.x.dated_by else ""
+    return ", ".join(filter(None, [panel.x.time.clock.zone, dating]))
+
+
+# -- Sizes -----------------------------------------------------------------------------------------
+
+
+def _sizes(rows: Sequence[Sequence[_Cell]], columns: int) -> str:
+    """Return the room beside the panels, which is the same in all rows so that they line up."""
+    numbers, names, overhang = 0.0, 0.0, 0.0
+    for cell in (cell for row in rows for cell in row):
+        widest = max((text_width(tick.text, _TEXT) for tick in cell.ticks), default=0)
+        if cell.y.has_names:
+            names = max(names, widest + max(_indents(cell), default=0))
+        else:
+            numbers = max(numbers, widest)
+        results = (text_width(label.text, _TEXT) for label in cell.margins["right"])
+        overhang = max([overhang, *results, *_overhangs(cell.plot)])
+    sizes = {
+        "numbers": numbers + _BESIDE_LABELS,
+        "names": names + _BESIDE_LABELS if names else 0,
+        "overhang": min(overhang, _WIDEST_OVERHANG),
+    }
+    return f"--columns:{columns}" + "".join(f";--{name}:{px:.0f}px" for name, px in sizes.items())
+
+
+def _overhangs(plot: Plot) -> Iterator[float]:
+    """Yield the pixels by which each label of a bar or dot would stick out of a narrow panel."""
+    for mark, xs, _ in plot.marks:
+        if isinstance(mark, Bars) and mark.is_horizontal and mark.starts is None:
+            ends, share_behind = xs[1], 1.0
+        elif isinstance(mark, Points):
+            ends, share_behind = xs[0], 0.5
+        else:
+            continue
+        for label, end in zip(mark.labels, plot.x.shares(ends).tolist(), strict=False):
+            if math.isfinite(end):
+                yield share_behind * text_width(label, _TEXT) - (1 - end) * _NARROW_PANEL
+
+
+def _height(row: Sequence[_Cell], columns: int) -> int:
+    def of(cell: _Cell) -> int:
+        lines = _lines(_heading(cell.panel), PICTURE_WIDTH / columns)
+        lines += 3 * bool(cell.margins["top"])
+        if not _has_x_axis(cell.panel, columns):
+            return cell.height + _LINE * lines
+        return cell.height + _LINE * (lines + bool(_x_title(cell.panel))) + _AXIS
+
+    return max(map(of, row)) + _BETWEEN_ROWS + _NAME * bool(row[0].panel.row)
+
+
+def _lines(text: str, width: float) -> int:
+    return sum(math.ceil(text_width(line, _TEXT) / width) for line in text.splitlines())
+
+
+# -- Faults, alerts and legend ---------------------------------------------------------------------
+
+
+def _periods(chart: Chart, x: Scale) -> Iterator[_Period]:
+    for (start, end), name in bands_of(chart).items():
+        yield _Period(x.share(start), x.share(end), f"fault on: {name}", "band")
+    moments = {}  # lines closer than a hundredth of the axis would merge
+    for alert in reversed(chart.alerts):
+        for style, time in (("fires", alert.start), ("resolved", alert.end)):
+            if time is not None:
+                at = x.share(time)
+                text = f"alert {style}: {alert.description}"
+                moments[style, int(100 * at)] = _Period(at, at, text, style)
+    yield from reversed(moments.values())
+
+
+def _named_boxes(chart: Chart, x: Scale) -> Iterator[_Period]:
+    """Yield the named periods that lie behind all panels."""
+    for box in chart.guides:
+        if isinstance(box, Box) and box.name and (box.panel is None or not chart.panels[1:]):
+            start, end = share_of(box.start.x, x), share_of(box.end.x, x)
+            if math.isfinite(start + end):
+                yield _Period(start, end, box.name, "")
+
+
+def _stripe(period: _Period) -> str:
+    left, right = (100 * min(max(share, 0), 1) for share in period[:2])
+    return f'<i class="{period.style}" style="left:{left:.4g}%;width:{right - left:.4g}%"></i>'
+
+
+def _keys(chart: Chart) -> list[Key]:
+    def dotted(colour: str) -> str:
+        return elements.stroke("M0-5V6", colour, width=2, dash="dot")
+
+    keys = keys_of(chart)
+    if chart.alerts:
+        rules = some_names(alert.rule for alert in chart.alerts)
+        keys.append(Key(dotted(ALERT_COLOUR), f"alert fires: {rules}"))
+    if any(alert.end is not None for alert in chart.alerts):
+        keys.append(Key(dotted(RESOLVED_COLOUR), "alert resolved"))
+    if chart.faults:
+        keys.append(Key(swatch(FAULT_FILL), f"fault on: {label_of(chart.faults)}"))
+    return keys
+
+
+def _legend(keys: Sequence[Key]) -> str:
+    box = f"{-KEY_WIDTH / 2:g} -6 {KEY_WIDTH} 12"
+    entries = (
+        f'<span><svg viewBox="{box}">{shape}</svg>{safe(text)}</span>' for shape, text in keys
+    )
+    return f'<div class="legend">{"".join(entries)}</div>'
+
+
+# -- Zoom ------------------------------------------------------------------------------------------
+
+
+def _zoom(scales: Sequence[Scale]) -> dict[str, Any] | None:
+    """Return what the script needs to zoom, if all panels show the same, evenly divided axis."""
+    x = next((scale for scale in scales if scale.axis.is_visible), scales[0])
+    ends = {(scale.number_at(0), scale.number_at(1)) for scale in scales}
+    is_even = x.axis.scale in {"linear", "date"} and not x.axis.ticks
+    if len(ends) > 1 or not is_even or x.axis.is_fixed or not x.axis.is_visible:
+        return None
+    sets = []
+    for ticks in map(Ruler(x).ticks, _TICKS_WHEN_ZOOMED):
+        texts = [tick.text for tick in ticks]
+        if len(ticks) > 1 and all(one != other for one, other in pairwise(texts)):
+            step = (ticks[-1].share - ticks[0].share) / (len(ticks) - 1)
+            sets.append((round(ticks[0].share, 6), round(step, 8), texts))
+    time = x.axis.time
+    return {"ticks": sets, "seconds": time and (float(time.start), float(time.end))}

@@ -1,0 +1,306 @@
+"""The tooltips of a chart, as data for ``chart.js``.
+
+A panel has *tracks*, and a track has *stops* from left to right. The pointer selects the nearest
+stop, and the arrow keys move between stops and tracks. All lines and upright bars of a panel share
+one track, whose tooltips list them together. Each row of dots, bars or cells has its own, and so
+has each mark of scattered points.
+
+Positions are shares of the panel, from the left and from the bottom.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
+
+import numpy as np
+
+from foundation_lab.charts.drawing.marks import Bars, Heat, Line, Points, Steps
+from foundation_lab.charts.drawing.texts import LONGEST_TOOLTIP, shortened
+from foundation_lab.charts.page.rulers import Ruler
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Sequence
+
+    from foundation_lab.charts.drawing.marks import Mark, Request
+    from foundation_lab.charts.drawing.scales import Numbers
+    from foundation_lab.charts.svg.coordinates import Placed, Plot
+
+WIDTH: Final = 10_000
+"""The script receives shares as whole multiples of the inverse of this number."""
+
+_MOST_STOPS: Final = 200
+"""The stops of a track; each is then a few pixels wide."""
+
+_MOST_LISTED: Final = 8
+"""The dots or bars of a row that one tooltip lists together."""
+
+_DIGITS: Final = 9
+"""Shares are rounded to this many decimals, so that equal positions compare equal."""
+
+
+class Stop(NamedTuple):
+    """A place with a tooltip: a heading, and a text for each of the track's names."""
+
+    left: float
+    right: float
+    y: float | None
+    heading: str
+    texts: Sequence[str]
+    request: Request | None = None
+
+
+class Track(NamedTuple):
+    """Some stops, and the names that stand before their texts."""
+
+    names: Sequence[str]
+    stops: Sequence[Stop]
+
+
+class Lists:
+    """Numbers lists, so that a page holds each only once. Most panels have the same times."""
+
+    def __init__(self) -> None:
+        self._numbers: dict[tuple[Any, ...], int] = {}
+
+    def add(self, values: Sequence[Any]) -> int:
+        """Return the number of a list."""
+        return self._numbers.setdefault(tuple(values), len(self._numbers))
+
+    def all(self) -> list[tuple[Any, ...]]:
+        """Return the lists in the order of their numbers."""
+        return list(self._numbers)
+
+
+def packed(track: Track, lists: Lists) -> dict[str, Any]:
+    """Return a track as the script reads it: by column, and each column by its number."""
+    lefts, rights, ys, headings, texts, requests = zip(*track.stops, strict=True)
+
+    def positions(shares: Sequence[float | None]) -> int:
+        return lists.add([None if each is None else round(WIDTH * each) for each in shares])
+
+    columns = zip(track.names, zip(*texts, strict=True), strict=True)
+    return {
+        "left": positions(lefts),
+        "right": positions(rights),
+        "y": positions(ys[:1] if len(set(ys)) == 1 else ys),
+        "headings": lists.add(headings),
+        "lines": [(name, lists.add(column)) for name, column in columns],
+        # The lines of code differ only in the id, so the text around it is shared too.
+        "requests": {
+            place: (each.id, lists.add(each.code.split(each.id or None)))
+            for place, each in enumerate(requests)
+            if each is not None
+        },
+    }
+
+
+def tracks_of(plot: Plot, y: Ruler) -> list[Track]:
+    """Return the tracks of a panel, with its rows from top to bottom."""
+    x = Ruler(plot.x)
+    curves, tracks, in_rows = [], [], defaultdict(list)
+    for placed in plot.marks:
+        mark = placed.mark
+        if not (mark.texts or mark.shows_values or isinstance(mark, Heat)):
+            continue
+        if isinstance(mark, Heat):
+            tracks += _heat_tracks(mark, placed, x, y)
+        elif _is_curve(mark, x, y):
+            curves.append(_curve(placed, x, y))
+        elif isinstance(mark, Line | Points | Bars):
+            stops = list(_items(mark, placed, x, y))
+            if not y.has_names:
+                tracks.append(Track([""], _fewer(stops)))
+            for stop in stops if y.has_names else ():
+                in_rows[y.name_near(stop.y or 0).share].append(stop)
+    tracks += [_row_track(stops, share) for share, stops in in_rows.items()]
+    tracks = [track for track in tracks if track.stops]
+    tracks.sort(key=lambda track: -(track.stops[0].y or 0))
+    joint = _joint_track([curve for curve in curves if len(curve.left)], x)
+    return [joint, *tracks] if joint.stops else tracks
+
+
+def _is_curve(mark: Mark, x: Ruler, y: Ruler) -> bool:
+    """Return whether a mark has one value at each horizontal position."""
+    if isinstance(mark, Bars):
+        return not mark.is_horizontal
+    if y.has_names:
+        return False
+    return isinstance(mark, Line) or (isinstance(mark, Points) and x.has_names)
+
+
+def _text(mark: Mark, n: int, values: Sequence[float], ruler: Ruler) -> str:
+    """Return the words on a point, given its value and perhaps the ends of its interval."""
+    parts = [mark.texts[n]] if len(mark.texts) else []
+    if mark.shows_values and ruler.scale.axis.is_visible and np.isfinite(values[0]):
+        value, *ends = (ruler.amount(each, mark.unit) for each in values)
+        has_interval = np.isfinite(values).all() and len(set(ends)) > 1
+        parts.append(f"{value} [{', '.join(ends)}]" if has_interval else value)
+    lines = ": ".join(filter(None, parts)).split("\n")
+    return "\n".join(shortened(line, LONGEST_TOOLTIP) for line in lines)
+
+
+def _request(requests: Sequence[Request | None], n: int) -> Request | None:
+    return requests[n] if len(requests) else None
+
+
+def _without(text: str, *known: str) -> str:
+    """Remove what the tooltip says already. A text may repeat it for plotly, which does not."""
+    for each in filter(None, known):
+        text = text.removeprefix(f"{each}: ").removeprefix(f"{each}, ")
+    return text
+
+
+# -- Lines and upright bars ------------------------------------------------------------------------
+
+
+class _Curve(NamedTuple):
+    """The points of a mark from left to right, each with the stretch for which its value holds."""
+
+    mark: Mark
+    left: Numbers
+    right: Numbers
+    points: Numbers
+    values: Numbers
+    ruler: Ruler
+
+    @property
+    def has_stretches(self) -> bool:
+        return bool((self.right > self.left).any())
+
+    def points_at(self, shares: Numbers, reach: float) -> list[int | None]:
+        """Return the point that holds at each share, or else the nearest one within reach."""
+        if self.has_stretches:
+            found = (np.searchsorted(self.left, shares, side="right") - 1).clip(0)
+            reach = 0
+        else:
+            found = np.searchsorted((self.left[:-1] + self.left[1:]) / 2, shares)
+        holds = (self.left[found] - reach <= shares) & (shares <= self.right[found] + reach)
+        return [
+            int(n) if is_near else None
+            for n, is_near in zip(self.points[found], holds, strict=True)
+        ]
+
+
+def _curve(placed: Placed, x: Ruler, y: Ruler) -> _Curve:
+    mark, shares, values = placed.mark, x.scale.shares(placed.xs).round(_DIGITS), placed.ys
+    points = np.arange(shares.shape[1])
+    left = right = shares[0]
+    if isinstance(mark, Bars):
+        values = np.array([mark.lengths], dtype=float)
+        left, right = shares
+    elif isinstance(mark, Steps):
+        right = np.append(left[1:], left[-1:])
+    elif _has_corners(left, values[0]):
+        points, left, right = points[::2], left[::2], left[1::2]
+    known = np.flatnonzero(np.isfinite(left + right))
+    order = known[np.argsort(left[known], kind="stable")]
+    return _Curve(mark, left[order], right[order], points[order], values, y)
+
+
+def _has_corners(xs: Numbers, ys: Numbers) -> bool:
+    """Return whether a line is made of level pieces that adjoin, such as one for each window."""
+    if len(xs) % 2 or not np.array_equal(xs[1:-1:2], xs[2::2]):
+        return False
+    return np.array_equal(ys[::2], ys[1::2], equal_nan=True)
+
+
+def _joint_track(curves: Sequence[_Curve], x: Ruler) -> Track:
+    if not curves:
+        return Track([], [])
+    lefts, rights, reach = _stops_of(curves, x)
+    found = [curve.points_at((lefts + rights) / 2, reach) for curve in curves]
+    stops = []
+    for left, right, *points in zip(lefts.tolist(), rights.tolist(), *found, strict=True):
+        heading, texts, request = x.place(left, right), [], None
+        for (mark, *_, values, ruler), n in zip(curves, points, strict=True):
+            text = "" if n is None else _text(mark, n, values[:, n].tolist(), ruler)
+            texts.append(_without(text, mark.name, heading, mark.name))
+            if n is not None:
+                request = request or _request(mark.requests, n)
+        stops.append(Stop(left, right, None, heading, texts, request))
+    return Track([curve.mark.name for curve in curves], stops)
+
+
+def _stops_of(curves: Sequence[_Curve], x: Ruler) -> tuple[Numbers, Numbers, float]:
+    """Return the two ends of each stop, and the distance up to which a point belongs to a stop."""
+    instants = [curve.left for curve in curves if not curve.has_stretches]
+    if instants:
+        changes = [curve.left for curve in curves if isinstance(curve.mark, Steps)]
+        lefts = rights = np.unique(np.concatenate(instants + changes))
+    else:
+        edges = np.unique(np.concatenate([[curve.left, curve.right] for curve in curves], axis=1))
+        lefts, rights = edges[:-1], edges[1:]
+        middles = (lefts + rights) / 2
+        found = zip(*(curve.points_at(middles, 0) for curve in curves), strict=True)
+        is_covered = np.array([any(n is not None for n in points) for points in found], dtype=bool)
+        lefts, rights = lefts[is_covered], rights[is_covered]
+    is_visible = (rights >= 0) & (lefts <= 1)
+    lefts, rights = lefts[is_visible], rights[is_visible]
+    if len(lefts) <= _MOST_STOPS or x.has_names:
+        return lefts, rights, 0
+    even = np.linspace(max(lefts[0], 0), min(rights[-1], 1), _MOST_STOPS)
+    return even, even, max((np.diff(each).max(initial=0) / 2 for each in instants), default=0)
+
+
+# -- Dots, lying bars and cells --------------------------------------------------------------------
+
+
+def _items(mark: Line | Points | Bars, placed: Placed, x: Ruler, y: Ruler) -> Iterator[Stop]:
+    """Yield a stop for each visible point or bar."""
+    xs, ys = x.scale.shares(placed.xs), y.scale.shares(placed.ys)
+    if isinstance(mark, Bars):
+        (lefts, rights), heights = np.sort(np.nan_to_num(xs), axis=0), ys.mean(axis=0)
+        values = np.array([mark.lengths], dtype=float)
+    else:
+        lefts, rights, heights = xs[0], xs[0], ys[0]
+        values = placed.xs if y.has_names else placed.ys
+    is_in_row = y.has_names or isinstance(mark, Bars)
+    has_times = x.scale.axis.time is not None or x.scale.axis.scale == "date"
+    for n in np.flatnonzero((rights >= 0) & (lefts <= 1) & np.isfinite(heights)).tolist():
+        left, right, height = float(lefts[n]), float(rights[n]), float(heights[n])
+        heading = y.place(height, height) if is_in_row else x.place(left, right)
+        if is_in_row and (has_times or x.has_names):
+            text = mark.texts[n] if len(mark.texts) else x.place(left, right)
+        else:
+            text = _text(mark, n, values[:, n].tolist(), x if is_in_row else y)
+        text = _without(text, heading)
+        if mark.name not in text:
+            text = f"{mark.name}: {text}"
+        yield Stop(left, right, height, heading, [text], _request(mark.requests, n))
+
+
+def _row_track(stops: Sequence[Stop], y: float) -> Track:
+    """Return a row with one tooltip for a few dots or bars, and otherwise with one for each."""
+    if len(stops) > _MOST_LISTED or any(stop.request for stop in stops):
+        return Track([""], _fewer(stops))
+    left, right = min(stop.left for stop in stops), max(stop.right for stop in stops)
+    lines = dict.fromkeys(stop.texts[0] for stop in stops)
+    return Track([""], [Stop(left, right, y, stops[0].heading, ["\n".join(lines)])])
+
+
+def _fewer(stops: Sequence[Stop]) -> list[Stop]:
+    """Return stops from left to right; of too many, the longest or highest in each stretch."""
+    if len(stops) > _MOST_STOPS:
+        ascending = sorted(stops, key=lambda stop: (stop.right - stop.left, stop.y))
+        stops = list({int(stop.left * _MOST_STOPS): stop for stop in ascending}.values())
+    return sorted(stops, key=lambda stop: stop.left)
+
+
+def _heat_tracks(heat: Heat, placed: Placed, x: Ruler, y: Ruler) -> Iterator[Track]:
+    xs, ys = x.scale.shares(placed.xs).tolist(), y.scale.shares(placed.ys).tolist()
+    headings = list(map(x.place, xs, xs[1:]))
+    for row, values in enumerate(np.array(heat.cells, dtype=float).tolist()):
+        name, middle = y.place(ys[row], ys[row + 1]), (ys[row] + ys[row + 1]) / 2
+        stops = []
+        for column, heading in enumerate(headings):
+            if len(heat.cell_texts):
+                text = _without(heat.cell_texts[row][column], name, heading)
+            elif np.isfinite(values[column]):
+                text = y.amount(values[column], heat.unit or heat.name or " ")
+            else:
+                text = ""
+            request = _request(heat.requests[row], column) if len(heat.requests) else None
+            stops.append(Stop(xs[column], xs[column + 1], middle, heading, [text], request))
+        if np.isfinite([middle, *xs]).all():
+            yield Track([name], stops)
