@@ -11,12 +11,14 @@ from foundation_lab.alerting.history import AlertHistory
 from foundation_lab.alerting.notifying.notifiers import Receiver
 from foundation_lab.alerting.notifying.routing import AlertDelivery
 from foundation_lab.documents.card import Card
-from foundation_lab.documents.frame_cards import with_frame
+from foundation_lab.documents.result import Result
+from foundation_lab.documents.table import Table
 from foundation_lab.recording.inputs import opened
 from foundation_lab.telemetry.events.fault import Cleared, Injected
 from foundation_lab.units.clock import Clock
 from foundation_lab.units.instants import passed, reached
 from foundation_lab.units.quantities import seconds
+from foundation_lab.units.values import NUMBER, SECONDS, SHARE
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
@@ -24,6 +26,7 @@ if TYPE_CHECKING:
 
     import polars as pl
 
+    from foundation_lab.charts.drawing.chart import Chart
     from foundation_lab.recording.recording import Recording
     from foundation_lab.units.clock import Moment
 
@@ -82,13 +85,14 @@ def known_faults(recording: Recording | str | Path, gap: float = GRACE) -> list[
 
 
 _UNITS: Final = {
-    **dict.fromkeys(["recall", "precision"], "share"),
-    **dict.fromkeys(["time_to_detect", "time_to_resolve", "duration"], "seconds"),
+    **dict.fromkeys(["recall", "precision"], SHARE),
+    **dict.fromkeys(["time_to_detect", "time_to_resolve", "duration"], SECONDS),
+    "pages_a_week": NUMBER,
 }
 
 
-@dataclass(frozen=True)
-class Assessment:
+@dataclass(frozen=True, repr=False)
+class Assessment(Result):
     """Sets of alert rules beside each other.
 
     An alert is *useful* if it begins to fire during an incident, or within the grace period after
@@ -116,9 +120,22 @@ class Assessment:
     alerts: pl.DataFrame
     by_rule: pl.DataFrame = field(default_factory=lambda: _frame([], _BY_RULE))
 
-    def _repr_html_(self) -> str:
-        caption = "Incidents detected by each rule set, and how many alerts were useful."
-        return with_frame(Card(caption), self.summary, _UNITS).html()
+    _title = "Alert assessment"
+
+    @property
+    def frame(self) -> pl.DataFrame:
+        """The same as `summary`."""
+        return self.summary
+
+    @property
+    def _card(self) -> Card:
+        headline = "Incidents detected by each rule set, and how many alerts were useful."
+        return Card(headline, Table.of_frame(self.summary, _UNITS, name="alert assessment"))
+
+    def _chart(self) -> Chart:
+        from foundation_lab.alerting.charts import assessment  # noqa: PLC0415  (loads polars)
+
+        return assessment(self)
 
 
 def assess(
@@ -328,7 +345,7 @@ _ALERTS = ("rules", *_Alert._fields)
 def _frame(rows: Sequence[tuple[Any, ...]], columns: Sequence[str]) -> pl.DataFrame:
     import polars as pl  # noqa: PLC0415  (slow to import, and a running simulation has no need)
 
-    from foundation_lab.analytics.result_frame import with_units  # noqa: PLC0415  (the same)
+    from foundation_lab.documents.frames import with_units  # noqa: PLC0415  (the same)
 
     kinds: dict[str, Any] = dict.fromkeys(
         ("rules", "incident", "rule", "alert_id", "severity"), pl.String

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
+from dataclasses import replace
 from functools import cached_property
 from operator import attrgetter
 from typing import TYPE_CHECKING, Any
@@ -11,13 +12,15 @@ from foundation_lab.alerting.notifying.routing import AlertDelivery
 from foundation_lab.alerting.on_events.alert import Transition
 from foundation_lab.alerting.promql import PROMETHEUS
 from foundation_lab.documents.card import Card
-from foundation_lab.documents.former_result import Result
+from foundation_lab.documents.result import Result
+from foundation_lab.documents.table import MOST_ROWS, Table
 from foundation_lab.recording.inputs import opened
 from foundation_lab.telemetry.events.alert import Firing, Pending
 from foundation_lab.telemetry.events.fault import Cleared, Injected, Struck
 from foundation_lab.units.clock import Clock
 from foundation_lab.units.formatting import count_text
 from foundation_lab.units.instants import reached
+from foundation_lab.units.values import SECONDS, TIME, Formatter
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -30,6 +33,7 @@ if TYPE_CHECKING:
     from foundation_lab.alerting.on_events.alert import State
     from foundation_lab.alerting.on_events.rules import PatternRule, ThresholdRule
     from foundation_lab.alerting.on_series.rules import AlertRule
+    from foundation_lab.charts.drawing.chart import Chart
     from foundation_lab.recording.recording import Recording
 
 
@@ -58,6 +62,7 @@ class AlertHistory(Result):
             rejected queries for part of the period.
     """
 
+    _title = "Alerts"
     _gaps: tuple[str, ...] = ()
     """The cautions on data that the recording of a backtest lacks."""
 
@@ -89,13 +94,6 @@ class AlertHistory(Result):
         self.until = until
         self.failures = failures
         self.notifies = notifies or any(rule.notifiers for rule in rules)
-
-    @property
-    def headline(self) -> str:
-        """A sentence that says how many alerts fired, and in which period."""
-        fired = count_text(self.episodes["firing_at"].count(), "alert")
-        period = self.clock.period(self.start, self.until)
-        return f"{fired} of {count_text(len(self.rules), 'rule')} fired ({period})."
 
     @property
     def cautions(self) -> tuple[str, ...]:
@@ -170,33 +168,30 @@ class AlertHistory(Result):
         rows = [(r.name, *(found[r.name, name] for name in columns[1:])) for r in self.rules]
         return _frame(rows, columns)
 
-    def __repr__(self) -> str:
-        fired = sum(step.state == "firing" for step in self._transitions)
-        text = f"{len(self.rules)} rules: {fired} firings until {self.until:g} s"
-        over_series = any(not rule.patterns for rule in self.rules)
-        basis = self.server or f"Prometheus {self.prometheus}"
-        return f"<AlertHistory of {text}{f', {basis}' if over_series else ''}>"
-
-    def __str__(self) -> str:
-        return self._card.text()
-
-    def _repr_html_(self) -> str:
-        return self._card.html()
-
     @property
     def _card(self) -> Card:
-        import polars as pl  # noqa: PLC0415  (only displays need it)
-
-        from foundation_lab.documents.frame_cards import with_frame  # noqa: PLC0415
-
-        card = Card(self.headline, cautions=self.cautions)
-        fired = self.episodes.drop_nulls("firing_at")
-        if fired.is_empty():
-            return card
-        alerts = fired.select("rule", "key", "severity", "state").with_columns(
-            began=pl.Series(map(self.clock.text, fired["firing_at"])), duration=fired["duration"]
+        """The alerts that fired. A workbook also has those that were only pending."""
+        episodes = self.episodes
+        fired = episodes["firing_at"].is_not_null().arg_true().to_list()
+        period = self.clock.period(self.start, self.until)
+        headline = f"{count_text(len(fired), 'alert')} of {count_text(len(self.rules), 'rule')}"
+        units = dict.fromkeys(("pending_at", "firing_at", "resolved_at"), TIME)
+        table = Table.of_frame(
+            episodes,
+            units | {"duration": SECONDS},
+            write=Formatter(self.clock),
+            name="alerts",
+            excerpt=fired[:MOST_ROWS],
+            selection="the first that fired" if fired[MOST_ROWS:] else "those that fired",
         )
-        return with_frame(card, alerts, {"duration": "seconds"})
+        columns = [replace(each, is_displayed=each.name in _DISPLAYED) for each in table.columns]
+        table = replace(table, columns=columns)
+        return Card(f"{headline} fired ({period}).", table, cautions=self.cautions)
+
+    def _chart(self) -> Chart:
+        from foundation_lab.alerting.charts import alert_history  # noqa: PLC0415  (loads polars)
+
+        return alert_history(self)
 
     @property
     def _transitions(self) -> list[Transition]:
@@ -204,6 +199,7 @@ class AlertHistory(Result):
 
 
 _ALERT = ("rule", "key", "alert_id", "severity", "state")
+_DISPLAYED = ("rule", "key", "severity", "state", "firing_at", "duration")
 _STATES: tuple[State, ...] = ("pending", "firing", "resolved", "inactive")
 _NUMBERS = ("time", "value", "pending_at", "firing_at", "resolved_at", "duration")
 _WHOLE = ("cause", "level", "reminder", "alerts", *_STATES, "notified", "escalated")

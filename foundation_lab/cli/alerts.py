@@ -15,8 +15,8 @@ from foundation_lab.cli.app import (
     AsJson,
     app,
     examples,
+    print_blocks,
     print_json,
-    print_table,
     refuse,
     say,
     warnings_said,
@@ -151,7 +151,7 @@ def alerts(
     if as_json:
         print_json(alert_tables.as_data(histories, found, clock))
     else:
-        print_table(alert_tables.rendered(histories, found, to, clock, details=not vary))
+        print_blocks(alert_tables.as_blocks(histories, found, to, clock, details=not vary))
         if vary and figure is None and found is not None:
             _note("Use --figure FILE to plot these settings.")
 

@@ -24,7 +24,8 @@ from foundation_lab.collecting.environment import notes_on_environment
 from foundation_lab.collecting.growing import lasting_until
 from foundation_lab.collecting.monitor import Monitor
 from foundation_lab.collecting.receiver import Receiver
-from foundation_lab.documents.frame_cards import sentence_cell
+from foundation_lab.documents.blocks import Paragraph
+from foundation_lab.documents.html import for_notebook
 from foundation_lab.errors import InvalidFile
 from foundation_lab.output.ownership import RECORDING
 from foundation_lab.output.progress import Progress
@@ -67,7 +68,7 @@ class Collected(NamedTuple):
 
     def _repr_html_(self) -> str:
         if self.recording is None:
-            return sentence_cell("No telemetry arrived.")
+            return for_notebook([Paragraph(["no telemetry arrived"])])
         return self.recording._repr_html_()
 
 

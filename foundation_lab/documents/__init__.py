@@ -5,6 +5,7 @@ Nothing here knows what is being reported. Start with `result` and `blocks`.
 - `result`: the base class of all results.
 - `card`: the usual blocks of a result, which are a headline, a table, cautions and a footer.
 - `table`, `cells`: numbers with their units. `layout` turns them into a grid of text.
+- `frames`: dataframes that are displayed with their units.
 - `text`, `html`, `markdown`, `excel`: the formats. `page` wraps HTML for a file.
 - `files`: writes a document in the format that its path names.
 - `sections`: converts an author's text, dataframes and figures to blocks.

@@ -112,8 +112,12 @@ class Result:
         raise NotImplementedError
 
     def _blocks(self) -> Sequence[Block]:
-        """Return the result as a notebook, `print` and an author's section show it."""
+        """Return the result as a notebook and `print` show it."""
         return self._card.blocks()
+
+    def _as_section(self) -> Sequence[Block]:
+        """Return the result as an author's section, whose readers must not see private values."""
+        return self._blocks()
 
     def _report(self) -> Sequence[Section]:
         """Return the sections of its own report. An author's sections follow the first."""

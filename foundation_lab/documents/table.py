@@ -18,6 +18,9 @@ if TYPE_CHECKING:
 Units: TypeAlias = str | Sequence[str]
 """A unit from `units.values`, or else one for each row."""
 
+MOST_ROWS: Final = 24
+"""The number of rows that fit on about one screen."""
+
 _LONGEST_TEXT: Final = 120
 """Text of unknown origin is displayed up to this length. A workbook has all of it."""
 
@@ -29,8 +32,8 @@ class Column:
     Attributes:
         name: The heading in a workbook of numbers, which should match the result's dataframe.
         values: Numbers, dates, text, ``None`` for a missing value, or the classes in `cells`.
-        unit: The unit of the numbers. If it is unknown, integers are shown as they are, because
-            they may be ids or status codes.
+        unit: The unit of the numbers. If it is unknown, they are hardly rounded, because they may
+            be ids, status codes or times.
         label: The heading that is displayed, if it differs from `name`.
         is_displayed: If false, only a workbook has the column.
     """
@@ -113,6 +116,14 @@ class Table:
         """Return the table without some columns."""
         return replace(self, columns=[each for each in self.columns if each.name not in names])
 
+    def showing(self, names: Collection[str]) -> Table:
+        """Return the table with only some columns displayed, and a note that counts the others."""
+        columns = [replace(each, is_displayed=each.name in names) for each in self.columns]
+        if not (hidden := sum(not each.is_displayed for each in columns)):
+            return self
+        note = f"{len(columns) - hidden} of {len(columns)} columns"
+        return replace(self, columns=columns, notes=[note, *self.notes])
+
     @property
     def displayed_rows(self) -> Sequence[int]:
         """The numbers of the rows that are displayed."""
@@ -142,7 +153,7 @@ class Table:
         """Return a value as every format displays it."""
         value, unit, write = column.values[row], column.unit_of(row), self.formatter_of(row)
         if unit is None:
-            text = text_of(value, write, NUMBER if isinstance(value, float) else TEXT)
+            text = _in_full(value) if is_number(value) else text_of(value, write, TEXT)
             return text if len(text) <= _LONGEST_TEXT else f"{text[: _LONGEST_TEXT - 1]}…"
         if unit == SLOPE and is_number(value):
             by_row = self.row_units()
@@ -174,3 +185,10 @@ class Table:
         if column.unit is None:
             return any(is_number(column.values[row]) for row in self.displayed_rows)
         return column.unit != TEXT
+
+
+def _in_full(number: float) -> str:
+    """Return an integer as it is, and a float with six digits but at least three decimals."""
+    if isinstance(number, int):
+        return str(number)
+    return f"{round(number, 3):,.15g}" if abs(number) >= 100 else f"{number:.6g}"

@@ -42,13 +42,18 @@ def labelled(paragraph: Paragraph) -> str:
 def _passages(blocks: Sequence[Block], width: float) -> Iterator[str]:
     """Yield the texts that blank lines separate. Consecutive paragraphs have none between them."""
     rendered = [(block, _block(block, width)) for block in without_figures(blocks)]
-    shown = [(block, text) for block, text in rendered if text or isinstance(block, Table)]
+    shown = [(block, text) for block, text in rendered if text or _is_blank_line(block)]
     for are_paragraphs, group in groupby(shown, lambda pair: isinstance(pair[0], Paragraph)):
         texts = [text for _, text in group]
         if are_paragraphs:
             yield "\n".join(filter(None, texts))
         else:
             yield from texts
+
+
+def _is_blank_line(block: Block) -> bool:
+    """Return whether a block is a table without rows, which still separates the texts around it."""
+    return isinstance(block, Table) and block.is_displayed
 
 
 def _block(block: Block, width: float) -> str:

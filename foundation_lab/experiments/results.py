@@ -18,7 +18,7 @@ from foundation_lab._interface.suggestions import explains_keywords, refuse_unkn
 from foundation_lab.analytics.arguments import require_confidence
 from foundation_lab.analytics.objectives import frame as objective_frame
 from foundation_lab.analytics.objectives.display import for_stdout
-from foundation_lab.analytics.result_frame import with_units
+from foundation_lab.documents.frames import with_units
 from foundation_lab.documents.result import Result
 from foundation_lab.documents.text import render
 from foundation_lab.errors import EventsNotKept, InvalidRecording, UnknownName
@@ -27,7 +27,7 @@ from foundation_lab.experiments.cautions import cautions_of, sample_size
 from foundation_lab.experiments.cautions.failed_runs import bad_news
 from foundation_lab.experiments.cautions.objective_terms import on_objective_terms
 from foundation_lab.experiments.comparison import objectives, tables
-from foundation_lab.experiments.comparison.cells import IN_UNIT_OF_METRIC, KIND_OF_UNIT
+from foundation_lab.experiments.comparison.cells import FRAME_UNITS, IN_UNIT_OF_METRIC
 from foundation_lab.experiments.comparison.conclusion import cards_of
 from foundation_lab.experiments.comparison.grid import grid_of
 from foundation_lab.experiments.comparison.verdicts import Judged, findings
@@ -953,8 +953,8 @@ class Results(Result):
         for row, mark in zip(rows, self._marks(metrics, base, confidence), strict=False):
             row["significant"] = mark
         table = self._table(places, rows, _SUMMARY | _RANGE if self.trusts else _SUMMARY)
-        kinds = [KIND_OF_UNIT[metric.unit] for metric in metrics for _ in self.runs]
-        units = dict.fromkeys(IN_UNIT_OF_METRIC, kinds) | {"met_low": "share", "met_high": "share"}
+        by_row = [FRAME_UNITS[metric.unit] for metric in metrics for _ in self.runs]
+        units = dict.fromkeys(IN_UNIT_OF_METRIC, by_row) | {"met_low": "share", "met_high": "share"}
         return with_units(table, units, key="metric")
 
     def _marks(self, metrics: Sequence[Metric], base: Runs, confidence: float) -> list[bool | None]:

@@ -9,17 +9,16 @@ import numpy as np
 import polars as pl
 
 from foundation_lab._interface.suggestions import explains_options
-from foundation_lab.analytics.result_frame import units_of, with_units
+from foundation_lab.documents.frames import origin_of, with_units
 from foundation_lab.documents.table import Table
 from foundation_lab.errors import DoubtfulResult, MissingExtra, SimulationFailed, warn
 from foundation_lab.experiments.arguments import scalar
-from foundation_lab.experiments.comparison.cells import KIND_OF_UNIT
+from foundation_lab.experiments.comparison.cells import FRAME_UNITS
 from foundation_lab.experiments.experiment import Experiment, next_seeds
 from foundation_lab.experiments.metrics import names_in
 from foundation_lab.experiments.settings import printable, require_few_enough
 from foundation_lab.recording.aggregates import intervals
 from foundation_lab.units.quantities import as_seconds, whole
-from foundation_lab.units.values import NUMBER, PER_SECOND, SECONDS, SHARE
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -39,7 +38,6 @@ _DIGITS: Final = 12
 """The decimal places of a coordinate; with more, rounding errors would look like steps."""
 
 _EFFECTS: Final = ("effect", "low", "high", "signed", "spread")
-_UNITS: Final = {"seconds": SECONDS, "rate": PER_SECOND, "share": SHARE}
 _MEANING: Final = (
     "the effect is the mean absolute change over a parameter's range, with its 95 % confidence "
     "interval from low to high"
@@ -123,19 +121,18 @@ def sensitivity(
         raise SimulationFailed(f"All runs failed. First error: {results.frame['error'][0]}")
     for message in _left_out(results):
         warn(printable(message), RunsFailed)
-    rows, kinds = [], []
+    rows, by_row = [], []
     for metric in results.metrics():
-        kinds += [KIND_OF_UNIT[metric.unit]] * len(bounds)
+        by_row += [FRAME_UNITS[metric.unit]] * len(bounds)
         of_metric = [_row(metric, name, ends, steps) for name, ends in bounds.items()]
         rows += sorted(of_metric, key=lambda row: row["effect"] or 0, reverse=True)
-    return with_units(pl.DataFrame(rows, schema=_SCHEMA), dict.fromkeys(_EFFECTS, kinds), "metric")
+    return with_units(pl.DataFrame(rows, schema=_SCHEMA), dict.fromkeys(_EFFECTS, by_row), "metric")
 
 
 def table_of_effects(effects: pl.DataFrame) -> Table:
     """Return the result of `sensitivity` for the terminal, with a group of rows for each metric."""
-    kept = units_of(effects)
-    kinds = kept.kinds["effect"] if kept else ()
-    units = dict.fromkeys(_EFFECTS, tuple(_UNITS.get(kind, NUMBER) for kind in kinds))
+    origin = origin_of(effects)
+    units = {} if origin is None else origin.units
     return Table.of_frame(effects, units, notes=[_MEANING], is_grouped=True)
 
 

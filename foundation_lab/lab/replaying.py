@@ -17,7 +17,8 @@ from foundation_lab.alerting import (
 )
 from foundation_lab.alerting.on_series.rules import alert_rules
 from foundation_lab.alerting.promql import PROMETHEUS
-from foundation_lab.documents.frame_cards import sentence_cell
+from foundation_lab.documents.blocks import Block, Paragraph, Role
+from foundation_lab.documents.html import for_notebook
 from foundation_lab.errors import warn
 from foundation_lab.experiments.models.source import (
     ModelFunction,
@@ -69,9 +70,12 @@ class Replayed(msgspec.Struct, frozen=True):
     delivered: int
     alerts: AlertHistory
 
+    def _blocks(self) -> list[Block]:
+        delivered = Paragraph([f"{count_text(self.delivered, 'event')} reached the handlers"])
+        return [delivered, *self.alerts._blocks()]
+
     def _repr_html_(self) -> str:
-        delivered = sentence_cell(f"{count_text(self.delivered, 'event')} reached the handlers.")
-        return delivered + self.alerts._repr_html_()
+        return for_notebook(self._blocks())
 
 
 class Reproduction(msgspec.Struct, frozen=True):
@@ -95,11 +99,14 @@ class Reproduction(msgspec.Struct, frozen=True):
         """Whether the two recordings match in everything that both versions record."""
         return self.difference is None
 
-    def _repr_html_(self) -> str:
+    def _blocks(self) -> list[Block]:
         sentence = f"The run was reproduced: all {len(self.recording):,} events are identical."
         if self.difference is not None:
             sentence = f"The run was not reproduced: {' '.join(str(self.difference).split())}"
-        return sentence_cell(sentence, self.note or "")
+        return [Paragraph([sentence]), Paragraph([self.note or ""], Role.FOOTER)]
+
+    def _repr_html_(self) -> str:
+        return for_notebook(self._blocks())
 
 
 @explains_keywords

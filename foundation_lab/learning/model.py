@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import gc
-import html
 import math
 import warnings
 from collections.abc import Iterator
@@ -15,13 +14,15 @@ from typing import Any, Final, Literal
 
 import polars as pl
 
+from foundation_lab.documents.blocks import Block, Paragraph, Section
+from foundation_lab.documents.html import for_notebook
+from foundation_lab.documents.text import render
 from foundation_lab.errors import InvalidFile, InvalidRecording
 from foundation_lab.formats import read
 from foundation_lab.investigation.survey import Survey
 from foundation_lab.learning.assessment import (
     DRAWING,
     MORE_LOAD,
-    PERCENTILES,
     REPEATING,
     Misfit,
     assess_services,
@@ -36,6 +37,7 @@ from foundation_lab.learning.cautions import (
     list_fixed_waits,
     summarise_observations,
 )
+from foundation_lab.learning.display import fit_table, services_table, whole_percent
 from foundation_lab.learning.edits import Edited, has_record, merge_edits, write_record
 from foundation_lab.learning.limits.ceilings import Numbers
 from foundation_lab.learning.limits.providers import Provider, find_providers
@@ -49,6 +51,7 @@ from foundation_lab.learning.scenario_text import HEADER, INDENT, scenario_text
 from foundation_lab.learning.system import USERS, System
 from foundation_lab.output.ownership import Kind, is_saved
 from foundation_lab.output.reservation import expanded, reserved
+from foundation_lab.prose import Verbatim
 from foundation_lab.recording.calls import imported_calls
 from foundation_lab.recording.inputs import opened
 from foundation_lab.recording.recording import Recording
@@ -59,7 +62,7 @@ from foundation_lab.scenario.load import load_scenario
 from foundation_lab.scenario.model import Scenario
 from foundation_lab.scenario.recorded import COLUMNS
 from foundation_lab.scenario.schema.coarse_times import resolution_text
-from foundation_lab.units.formatting import count_text, duration_text, share_text
+from foundation_lab.units.formatting import count_text, duration_text
 from foundation_lab.units.quantities import many
 
 Form = Literal["exact", "readable"]
@@ -116,13 +119,6 @@ _BASIS_COMMENTS: Final = {
     "estimated": "estimated: the traces leave some doubt",
     "unknown": "at least {least}: the traces show no queue",
 }
-
-_BASIS_PREFIXES: Final = {
-    "observed": ("", ""),
-    "estimated": ("about ", "about "),
-    "unknown": ("at least ", "at most "),
-}
-"""The words before the number of workers and before the utilisation."""
 
 
 class Model:
@@ -346,25 +342,20 @@ class Model:
 
     def __repr__(self) -> str:
         """Return the tables `fit` and `services` as text, with remarks."""
-        opening, tables, remarks = self._paragraphs()
-        return "\n\n".join([*opening, *tables, *remarks])
+        return render(self._blocks())
 
     def _repr_html_(self) -> str:
-        """Return the same with paragraphs, because a notebook wraps plain text within words."""
-        opening, tables, remarks = (map(html.escape, each) for each in self._paragraphs())
-        parts = [
-            *(f"<p>{each}</p>" for each in opening),
-            *(f'<pre style="white-space:pre;overflow-x:auto">{each}</pre>' for each in tables),
-            *(f"<p>{each}</p>" for each in remarks),
-        ]
-        return f'<div class="tex2jax_ignore mathjax_ignore">{"".join(parts)}</div>'
+        return for_notebook(self._blocks())
 
-    def _paragraphs(self) -> tuple[list[str], list[str], list[str]]:
-        """Return the opening sentences, the tables and the remarks."""
+    def _blocks(self) -> list[Block]:
         remarks = self.remarks()
         alarm = [] if self._misfit is None else [remarks.pop(0)]
-        tables = [_fit_text(self.fit), _services_text(self.services, self._system)]
-        return [*alarm, self._summary()], tables, remarks
+        return [
+            *(Section("", [Paragraph([Verbatim(each)])]) for each in (*alarm, self._summary())),
+            fit_table(self.fit),
+            services_table(self.services, self._system),
+            *(Section("", [Paragraph([Verbatim(each)])]) for each in remarks),
+        ]
 
     def remarks(self) -> list[str]:
         """Return notes to read before relying on a forecast, as sentences."""
@@ -469,7 +460,7 @@ class Model:
             shared = f"they share {value:g} cores"
             if key == "serial":
                 shared = (
-                    f"{_whole_percent(value)} of the work can be done by only one request at a time"
+                    f"{whole_percent(value)} of the work can be done by only one request at a time"
                 )
             sentences.append(f"Requests to {name} slow each other down: {shared}.")
         return sentences
@@ -673,59 +664,6 @@ def _is_within_limits(text: str) -> bool:
 
 
 # -- Tables as text --------------------------------------------------------------------------------
-
-
-def _fit_text(fit: pl.DataFrame) -> str:
-    headings = ["endpoint", "requests"]
-    for name in (*PERCENTILES, "errors"):
-        headings += [name, "model"]
-
-    rows = [headings]
-    for endpoint, requests, *times, errors, errors_of_model in fit.iter_rows():
-        rows.append(
-            [
-                endpoint,
-                f"{requests:,}",
-                *map(duration_text, times),
-                share_text(errors),
-                share_text(errors_of_model),
-            ]
-        )
-    return _align_columns(rows)
-
-
-def _services_text(services: pl.DataFrame, system: System) -> str:
-    rows = [["service", "workers", "peak utilisation", "share of work", "replicas"]]
-    for row in services.iter_rows(named=True):
-        of_workers, of_utilisation = _BASIS_PREFIXES[row["basis"]]
-        has_workers = row["service"] not in system.on_demand
-        shared = " shared" if system.find_shared_slots(row["service"]) else ""
-        rows.append(
-            [
-                row["service"],
-                f"{of_workers}{row['at_least']}{shared}" if has_workers else "no limit",
-                of_utilisation + _whole_percent(row["utilisation"]) if has_workers else "",
-                _whole_percent(row["work_share"]),
-                str(row["replicas"]),
-            ]
-        )
-    has_replicas = (services["replicas"] > 1).any()
-    return _align_columns(rows if has_replicas else [row[:-1] for row in rows])
-
-
-def _whole_percent(share: float) -> str:
-    return share_text(round(share, 2))
-
-
-def _align_columns(rows: list[list[str]]) -> str:
-    """Return a table whose first column is aligned left, and the others right."""
-    columns = zip(*rows, strict=True)
-    name_width, *widths = [max(map(len, column)) for column in columns]
-    lines = []
-    for name, *values in rows:
-        cells = [name.ljust(name_width), *map(str.rjust, values, widths)]
-        lines.append("  ".join(cells))
-    return "\n".join(lines)
 
 
 # -- Files that may be replaced --------------------------------------------------------------------

@@ -20,6 +20,11 @@ if TYPE_CHECKING:
     from foundation_lab.recording.events import Events
     from foundation_lab.telemetry.event import Event
 
+ALERT_NAME = (
+    pl.when(pl.col("key") == "").then("rule").otherwise(pl.format("{} [{}]", "rule", "key"))
+).alias("name")
+"""The name of an alert in a chart, such as ``slow [db]``."""
+
 
 def merge_spans(spans: pl.DataFrame, by: Sequence[str], gap: float = 0.0) -> pl.DataFrame:
     """Merge spans of the same kind that overlap or are at most `gap` seconds apart.

@@ -13,6 +13,7 @@ from typing import Any, Final
 
 import polars as pl
 
+from foundation_lab.alerting.charts import alert_history
 from foundation_lab.alerting.history import AlertHistory
 from foundation_lab.analytics import Changes
 from foundation_lab.analytics.analyses.api import percentiles
@@ -65,8 +66,6 @@ from foundation_lab.recording.overview import text_of_sample_rate
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.work.kinds import REQUESTS, main_work
 from foundation_lab.reporting.recording_charts.comparison import comparison
-from foundation_lab.reporting.recording_charts.investigation_chart import investigation
-from foundation_lab.reporting.recording_charts.timelines import alert_history
 from foundation_lab.telemetry import events
 from foundation_lab.units.clock import Clock
 
@@ -189,7 +188,7 @@ def _of_anything(
     # Naming the class would load the add-on for every plot.
     add_on = sys.modules.get("foundation_lab.investigation")
     if add_on is not None and isinstance(result, add_on.Investigation):
-        return investigation(result)
+        return result._chart()
     for kind, draw in _OF_RESULTS.items():
         if isinstance(result, kind):
             return draw(result)

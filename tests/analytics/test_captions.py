@@ -4,13 +4,13 @@ import polars as pl
 import pytest
 
 from foundation_lab import analytics, formats, lab
-from foundation_lab.analytics.display import about_of
 from foundation_lab.reporting.documents.comparison import comparison
 from tests.analytics import kinds
+from tests.captions import caption_of
 
 
 def caption(result):
-    return about_of(result).caption
+    return caption_of(result)
 
 
 @pytest.mark.parametrize("analysis", [analytics.heat_map, analytics.steady_state])

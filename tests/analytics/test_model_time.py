@@ -8,6 +8,7 @@ import simpy
 from foundation_lab import analytics, lab
 from foundation_lab.analytics.display import about_of
 from tests.analytics import kinds
+from tests.captions import caption_of
 
 
 @cache
@@ -30,7 +31,7 @@ def desk(first=2, later=6, gap=10):
 
 
 def caption(result):
-    return about_of(result).caption
+    return caption_of(result)
 
 
 @pytest.mark.parametrize(
@@ -73,5 +74,5 @@ def test_changes_have_durations_and_rates_in_the_unit_of_the_model():
 def test_times_of_a_simulation_are_seconds():
     journeys = about_of(analytics.journeys(kinds.nested()))
     assert (journeys.is_seconds, list(journeys.seconds)) == (True, ["span"])
-    assert "own unit" not in journeys.caption
+    assert not journeys.in_model_time
     assert "windows of 2 min" in caption(analytics.time_series(kinds.nested().requests, 120))

@@ -29,6 +29,7 @@ from foundation_lab.errors import warn
 from foundation_lab.reporting import summarise
 from foundation_lab.reporting.plotting import plot
 from tests.analytics import kinds
+from tests.captions import caption_of
 
 SERIES = pl.DataFrame({"time": range(100), "value": [1.0, 2.0, 3.0, 2.0] * 25})
 
@@ -153,7 +154,7 @@ def test_a_dict_of_runs_is_drawn_with_lines_for_each(kind):
 @pytest.mark.parametrize(("count", "left_out"), [(6, False), (7, True)])
 def test_the_caption_describes_only_the_first_six_runs(count, left_out):
     results = {n: described(SERIES, About(notes=(f"it has {n}",))) for n in range(1, count + 1)}
-    caption = about_of(stacked(results)).caption
+    caption = caption_of(stacked(results))
     assert f"in {count} runs" in caption
     assert ("Run 6:" in caption, "Run 7:" in caption) == (True, False)
     assert ("and 1 more" in caption) == ("first 6" in caption) == left_out
@@ -161,7 +162,7 @@ def test_the_caption_describes_only_the_first_six_runs(count, left_out):
 
 def test_runs_with_the_same_note_share_it():
     leak = described(SERIES, About(notes=("it leaks",)))
-    assert "Runs 'a', 'b': " in about_of(stacked({"a": leak, "b": leak, "c": SERIES})).caption
+    assert "Runs 'a', 'b': " in caption_of(stacked({"a": leak, "b": leak, "c": SERIES}))
 
 
 def test_lazy_frames_give_a_lazy_frame():

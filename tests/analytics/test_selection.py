@@ -8,9 +8,9 @@ import pytest
 from polars.testing import assert_frame_equal
 
 from foundation_lab import analytics, lab
-from foundation_lab.analytics.display import about_of
 from foundation_lab.errors import UnknownName
 from foundation_lab.reporting import charts, views
+from tests.captions import caption_of
 from tests.food_delivery import food_delivery
 
 SIBLINGS = {
@@ -95,7 +95,7 @@ def test_recording_frame_of_pandas_and_dict_of_runs_give_the_same_selection():
 
     for table in (of_run, of_pandas):
         assert table["mean"][0] == pytest.approx(expected, abs=1e-6)
-    assert "client='orders', start=30" in about_of(of_run).caption
+    assert "client='orders', start=30" in caption_of(of_run)
     of_dict = analytics.time_series({"a": run}, 10, **only)
     assert_frame_equal(of_dict.drop("run"), analytics.time_series(run, 10, **only))
 

@@ -9,6 +9,7 @@ from foundation_lab import Backend, Simulation, Workload, analytics, lab, poisso
 from foundation_lab.analytics import subjects
 from foundation_lab.analytics.display import about_of
 from tests.analytics import kinds
+from tests.captions import caption_of
 
 
 def test_requests_are_the_calls_of_clients_the_root_spans_and_the_lines_of_a_log():
@@ -198,12 +199,12 @@ def test_column_that_messages_lack_is_taken_from_the_calls_of_a_broker():
 
 def test_empty_results_of_trees_say_why_in_their_captions():
     with pytest.warns(UserWarning, match="only publish"):
-        path = about_of(analytics.critical_path(kinds.broker()))
-    assert "The requests only publish messages" in path.caption
-    assert list(path.seconds) == ["duration"]
+        path = analytics.critical_path(kinds.broker())
+    assert "The requests only publish messages" in caption_of(path)
+    assert list(about_of(path).seconds) == ["duration"]
     with pytest.warns(UserWarning, match="no service calls"):
-        calls = about_of(analytics.incoming(kinds.agents()))
-    assert "This recording has agent sessions, but no service calls" in calls.caption
+        calls = analytics.incoming(kinds.agents())
+    assert "This recording has agent sessions, but no service calls" in caption_of(calls)
     assert about_of(analytics.incoming(kinds.nested())).notes == ()
 
 

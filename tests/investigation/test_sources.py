@@ -11,12 +11,12 @@ import pytest
 
 from foundation_lab import formats
 from foundation_lab.analytics.named_series.counters import levels
+from foundation_lab.investigation.chart import investigation
 from foundation_lab.investigation.clues import Clue, is_conclusive, scores
 from foundation_lab.lab import investigate
 from foundation_lab.reporting import summarise
 from foundation_lab.reporting.findings.evidence import Evidence
 from foundation_lab.reporting.findings.opening import answer, reasons
-from foundation_lab.reporting.recording_charts.investigation_chart import investigation
 
 PERIOD = {"start": 450, "end": 600}
 

@@ -10,9 +10,8 @@ from typing import TYPE_CHECKING, Final
 from foundation_lab.analytics.objectives.table import INCONCLUSIVE, MISSED, UNITS
 from foundation_lab.documents.card import Card
 from foundation_lab.documents.cells import Phrase, Remarked
-from foundation_lab.documents.frame_cards import MOST_ROWS
 from foundation_lab.documents.matrix import MOST_TURNED
-from foundation_lab.documents.table import Column, Table
+from foundation_lab.documents.table import MOST_ROWS, Column, Table
 from foundation_lab.prose import Note, code, plain
 from foundation_lab.units.formatting import count_text, first_few, joined
 from foundation_lab.units.values import COUNT, TEXT

@@ -2,22 +2,22 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
+from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 
 import polars as pl
 
-from foundation_lab.analytics.kept_units import Units
 from foundation_lab.analytics.objectives.display import headline_of
-from foundation_lab.analytics.objectives.table import ObjectiveTable
-from foundation_lab.analytics.result_frame import result_frame, units_of
-from foundation_lab.prose import code
+from foundation_lab.analytics.objectives.table import UNITS, ObjectiveTable
+from foundation_lab.documents.card import Card
+from foundation_lab.documents.frames import Origin, origin_of, result_frame
+from foundation_lab.units.values import SHARE
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from foundation_lab.analytics.objectives.table import Cell
-    from foundation_lab.documents.card import Card
+    from foundation_lab.documents.blocks import Block
 
 SCHEMA: Final = {
     **dict.fromkeys(("objective", "metric"), pl.String),
@@ -36,28 +36,22 @@ _IF_ANY: Final = ("runs_inconclusive", "budget_used")
 """Columns that are shown only if they have a value above 0."""
 
 
-class _Origin(Units):
-    """The units of a frame, with the table that holds its single runs. Selections keep both."""
+@dataclass(frozen=True, kw_only=True)
+class _Origin(Origin):
+    """The rows of a frame, with the table that holds its single runs. Selections keep both."""
 
     table: ObjectiveTable
 
-    def card_of(self, frame: pl.DataFrame, most_rows: int | None = None) -> Card | None:
+    def blocks_of(self, frame: pl.DataFrame, most_rows: int) -> Sequence[Block]:
         """Return the frame with its units, and a headline if it still has all rows."""
-        if (card := super().card_of(frame, most_rows)) is None:
-            return None
-        table = replace(card.table, numeric={*card.table.numeric, *_IN_UNIT_OF_METRIC})
-        if frame.schema != self.rows.schema or frame.is_empty():  # these columns were asked for
-            return replace(card, table=table)
+        table = self.table_of(frame)
+        if table is None or frame.schema != self.rows.schema:  # these columns were asked for
+            return super().blocks_of(frame, most_rows)
         hidden = [*_DETAILS, *(name for name in _IF_ANY if not frame[name].sum())]
-        shown = [at for at, name in enumerate(table.headings) if name not in hidden]
-        headings, *rows = ([row[at] for at in shown] for row in (table.headings, *table.rows))
+        table = table.showing([name for name in frame.columns if name not in hidden])
         behind = table_behind(frame)
-        return replace(
-            card,
-            headline=headline_of(self.table) if behind and behind[1] else "",
-            table=replace(table, headings=headings, rows=rows),
-            footer=[f"columns not shown: {', '.join(map(code, hidden))}", *card.footer],
-        )
+        headline = headline_of(self.table) if behind and behind[1] else ""
+        return Card(headline, table.head(most_rows)).blocks()
 
 
 def frame_of(table: ObjectiveTable, parameters: Sequence[pl.Series] = ()) -> pl.DataFrame:
@@ -66,11 +60,9 @@ def frame_of(table: ObjectiveTable, parameters: Sequence[pl.Series] = ()) -> pl.
     cells = [cell for row in table.rows for cell in row.values()]
     own = pl.DataFrame(list(map(_row, cells)), SCHEMA, orient="row")
     rows = pl.DataFrame([*(values[places] for values in parameters), *own])
-    kinds = [cell.target.unit for cell in cells]
-    units = dict.fromkeys(_IN_UNIT_OF_METRIC, kinds) | {"budget_used": "share"}
-    origin = _Origin(rows.clone(), units, key="metric")
-    origin.table = table
-    return result_frame(rows, origin)
+    by_row = [UNITS[cell.target.unit] for cell in cells]
+    units = dict.fromkeys(_IN_UNIT_OF_METRIC, by_row) | {"budget_used": SHARE}
+    return result_frame(rows, _Origin(rows.clone(), units, key="metric", table=table))
 
 
 def table_behind(frame: object) -> tuple[ObjectiveTable, bool] | None:
@@ -78,7 +70,7 @@ def table_behind(frame: object) -> tuple[ObjectiveTable, bool] | None:
 
     The result is ``None`` for any other frame, and for one whose values were changed.
     """
-    origin = units_of(frame)
+    origin = origin_of(frame)
     if not isinstance(origin, _Origin) or not isinstance(frame, pl.DataFrame):
         return None
     shared = [name for name in origin.rows.columns if name in frame.columns]

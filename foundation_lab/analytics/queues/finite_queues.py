@@ -13,7 +13,9 @@ from foundation_lab.analytics.arguments import (
     require_not_negative,
     require_positive,
 )
-from foundation_lab.analytics.display import as_table
+from foundation_lab.analytics.queues.figures import steady_state_of
+from foundation_lab.documents.blocks import Block
+from foundation_lab.documents.html import for_notebook
 from foundation_lab.units.quantities import seconds
 
 _LARGE = 1e200  # weights are scaled down from here on, long before a float overflows at 1e308
@@ -36,8 +38,11 @@ class ClosedQueue(NamedTuple):
     mean_number: float
     idle_probability: float
 
+    def _blocks(self) -> list[Block]:
+        return steady_state_of(self, "the queue with its users")
+
     def _repr_html_(self) -> str:
-        return as_table(self, "The steady state of the queue with its users, by theory.")
+        return for_notebook(self._blocks())
 
 
 class BoundedQueue(NamedTuple):
@@ -55,8 +60,11 @@ class BoundedQueue(NamedTuple):
     mean_time: float
     mean_number: float
 
+    def _blocks(self) -> list[Block]:
+        return steady_state_of(self, "the queue with limited capacity")
+
     def _repr_html_(self) -> str:
-        return as_table(self, "The steady state of the queue with limited capacity, by theory.")
+        return for_notebook(self._blocks())
 
 
 @explains_keywords

@@ -14,7 +14,9 @@ from foundation_lab.analytics.arguments import (
     require_not_negative,
     require_positive,
 )
-from foundation_lab.analytics.display import as_table
+from foundation_lab.analytics.queues.figures import steady_state_of
+from foundation_lab.documents.blocks import Block
+from foundation_lab.documents.html import for_notebook
 from foundation_lab.units.quantities import seconds
 
 
@@ -37,8 +39,11 @@ class QueueFigures(NamedTuple):
     mean_waiting: float
     mean_number: float
 
+    def _blocks(self) -> list[Block]:
+        return steady_state_of(self, "the queue")
+
     def _repr_html_(self) -> str:
-        return as_table(self, "The steady state of the queue, by theory.")
+        return for_notebook(self._blocks())
 
 
 @explains_keywords
@@ -315,8 +320,11 @@ class ImpatientQueue(NamedTuple):
     mean_wait_served: float
     mean_waiting: float
 
+    def _blocks(self) -> list[Block]:
+        return steady_state_of(self, "the queue with timeouts")
+
     def _repr_html_(self) -> str:
-        return as_table(self, "The steady state of the queue with timeouts, by theory.")
+        return for_notebook(self._blocks())
 
 
 @explains_keywords

@@ -13,7 +13,8 @@ from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.analytics.arguments import require_columns, require_numbers
 from foundation_lab.analytics.frames import Timed, as_polars
 from foundation_lab.analytics.subjects import messages_instead, require_calls, warn_of_rows
-from foundation_lab.documents.frame_cards import sentence_cell
+from foundation_lab.documents.blocks import Block, Paragraph
+from foundation_lab.documents.html import for_notebook
 from foundation_lab.recording.dataframes import column_name, sample_rate_of
 from foundation_lab.recording.inputs import opens_paths
 from foundation_lab.recording.overview import warn_of_sample
@@ -38,12 +39,16 @@ class LittlesLaw(NamedTuple):
     mean_time: float
     difference: float
 
+    def _blocks(self) -> list[Block]:
+        number = value_text(self.mean_number, is_seconds=False)
+        return [Paragraph([f"on average, {number} were in the system: {self._flow()}"])]
+
+    def _flow(self) -> str:
+        rate, time = rate_text(self.arrival_rate, in_words=True), duration_text(self.mean_time)
+        return f"{rate} arrived, and each stayed for {time}"
+
     def _repr_html_(self) -> str:
-        return sentence_cell(
-            f"On average, {value_text(self.mean_number, is_seconds=False)} were in the system: "
-            f"{rate_text(self.arrival_rate, in_words=True)} arrived, and each "
-            f"stayed for {duration_text(self.mean_time)}."
-        )
+        return for_notebook(self._blocks())
 
 
 class LittlesLawInModelTime(LittlesLaw):
@@ -51,12 +56,9 @@ class LittlesLawInModelTime(LittlesLaw):
 
     __slots__ = ()
 
-    def _repr_html_(self) -> str:
-        number, rate, time = (value_text(each, is_seconds=False) for each in self[:3])
-        return sentence_cell(
-            f"On average, {number} were in the system: {rate} arrived per unit of model time, and "
-            f"each stayed for {time} units."
-        )
+    def _flow(self) -> str:
+        rate, time = (value_text(each, is_seconds=False) for each in self[1:3])
+        return f"{rate} arrived per unit of model time, and each stayed for {time} units"
 
 
 @explains_keywords

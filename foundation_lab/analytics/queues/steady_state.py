@@ -37,7 +37,8 @@ from foundation_lab.analytics.stats.quantiles import NumberList
 from foundation_lab.analytics.stats.ranks import ranked
 from foundation_lab.analytics.streams.latency_rows import rows_with, values_over_time
 from foundation_lab.analytics.subjects import unmixed
-from foundation_lab.documents.frame_cards import sentence_cell
+from foundation_lab.documents.blocks import Block, Paragraph
+from foundation_lab.documents.html import for_notebook
 from foundation_lab.prose import Note, statement_of
 from foundation_lab.recording.inputs import opens_paths
 from foundation_lab.recording.recording import Recording
@@ -63,11 +64,12 @@ class ConfidenceInterval(NamedTuple):
     low: float
     high: float
 
-    def _repr_html_(self) -> str:
+    def _blocks(self) -> list[Block]:
         mean, low, high = (f"{each:.4g}" for each in self)
-        return sentence_cell(
-            f"The mean is {mean}, with a confidence interval from {low} to {high}."
-        )
+        return [Paragraph([f"the mean is {mean}, with a confidence interval from {low} to {high}"])]
+
+    def _repr_html_(self) -> str:
+        return for_notebook(self._blocks())
 
 
 @explains_keywords

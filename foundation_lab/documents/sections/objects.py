@@ -13,7 +13,9 @@ from typing import TYPE_CHECKING, Any, Final
 import polars as pl
 
 from foundation_lab.charts.page.graphic import PLOTLY, Graphic, in_script
+from foundation_lab.documents import frames
 from foundation_lab.documents.blocks import Figure, Listing, Markup, Paragraph, Prose, Section
+from foundation_lab.documents.result import Result
 from foundation_lab.documents.sections.foreign_html import inert, visible_text
 from foundation_lab.documents.sections.pandas_tables import (
     holds_markup,
@@ -47,6 +49,8 @@ _DOTS_PER_INCH: Final = 150
 
 def blocks_of(item: Any, scope: str) -> Sequence[Block]:  # noqa: PLR0911  (one for each kind)
     """Return an object as a notebook shows it. Its style sheets apply only within `scope`."""
+    if isinstance(item, Result):
+        return [Section("", item._as_section())]
     if hasattr(type(item), "_blocks"):
         return [Section("", item._blocks())]
     if isinstance(item, Graphic):
@@ -55,20 +59,17 @@ def blocks_of(item: Any, scope: str) -> Sequence[Block]:  # noqa: PLR0911  (one 
         return [Figure(partial(_plotly_figure, item), [_OMITTED])]
     if (figure := _matplotlib_figure(item)) is not None:
         return [Figure(partial(_matplotlib_image, figure), [_OMITTED])]
-    if isinstance(item, pl.LazyFrame):
-        item = item.collect()
-    if isinstance(item, pl.DataFrame | pl.Series):
-        return [_with_size(Table.of_frame(pl.DataFrame(item), {}))]
+    if result := frames.blocks_of(item, MOST_ROWS):
+        return [Section("", result)]
+    if isinstance(item, pl.DataFrame | pl.LazyFrame | pl.Series):
+        rows = item.collect() if isinstance(item, pl.LazyFrame) else pl.DataFrame(item)
+        return [frames.first_rows(Table.of_frame(rows, {}), MOST_ROWS)]
     if is_styler(item) or is_pandas(item):
         return [_pandas_table(item, scope)]
     return [_as_in_notebook(item, scope)]
 
 
 # -- Tables ----------------------------------------------------------------------------------------
-
-
-def _with_size(table: Table) -> Block:
-    return table.head(MOST_ROWS) if len(table) else Paragraph(["no rows"])
 
 
 def _pandas_table(item: Any, scope: str) -> Figure:
@@ -86,7 +87,10 @@ def _pandas_table(item: Any, scope: str) -> Figure:
         page = frame.to_html(max_rows=MOST_ROWS, border=0, show_dimensions="truncate", **parts)
         return Markup(inert(page, scope))
 
-    return Figure(draw, [_with_size(table_of(frame))])
+    # The caption of a result may quote what its `Styler` masks, so only the units are used.
+    caption = frames.caption_of(item.data) if is_styler(item) else None
+    table = table_of(frame, caption)
+    return Figure(draw, [frames.first_rows(table, MOST_ROWS)])
 
 
 # -- Figures ---------------------------------------------------------------------------------------

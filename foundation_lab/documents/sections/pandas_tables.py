@@ -16,6 +16,8 @@ if TYPE_CHECKING:
 
     import pandas as pd
 
+    from foundation_lab.documents.frames import Caption
+
 
 def is_styler(item: object) -> bool:
     """Return whether an item is a `Styler`, without importing pandas."""
@@ -23,8 +25,12 @@ def is_styler(item: object) -> bool:
     return module is not None and isinstance(item, module.Styler)
 
 
-def table_of(frame: pd.DataFrame) -> Table:
-    """Return a dataframe as a table, with its index unless that only counts the rows."""
+def table_of(frame: pd.DataFrame, caption: Caption | None = None) -> Table:
+    """Return a dataframe as a table, with its index unless that only counts the rows.
+
+    Columns of floats get the units of the `caption`. One that a format has changed is text.
+    """
+    units = {} if caption is None else caption.units
     if has_integer_labels(frame):
         frame = with_labels_last(frame)
     else:
@@ -33,8 +39,10 @@ def table_of(frame: pd.DataFrame) -> Table:
     columns = []
     for place, label in enumerate(frame.columns):
         levels = label if isinstance(label, tuple) else (label,)
-        columns.append(Column(" ".join(map(str, levels)).strip(), values.iloc[:, place].tolist()))
-    return Table(columns)
+        name = " ".join(map(str, levels)).strip()
+        unit = units.get(name) if frame.dtypes.iloc[place].kind == "f" else None
+        columns.append(Column(name, values.iloc[:, place].tolist(), unit))
+    return Table(columns) if caption is None else Table(columns, caption.write)
 
 
 def visible_part(styler: Any) -> pd.DataFrame:
@@ -44,11 +52,9 @@ def visible_part(styler: Any) -> pd.DataFrame:
     may be a mask, so a cell or label that one changes becomes text, and the others keep their type.
     If a format raises an exception, so does this function, since the raw value must not be shown.
     """
-    # An analysis's result loses its caption and units in a copy, so no step makes one needlessly.
     frame: pd.DataFrame = styler.data
     rows, columns = _visible_places(styler)
-    if (len(rows), len(columns)) != frame.shape:
-        frame = frame.iloc[rows, columns]  # first, since a format need not accept what is hidden
+    frame = frame.iloc[rows, columns]  # first, since a format need not accept what is hidden
     frame = _formatted(frame, styler._display_funcs, rows, columns)
     frame = _relabelled(frame, styler._display_funcs_index, rows, axis=0)
     frame = _relabelled(frame, styler._display_funcs_columns, columns, axis=1)
@@ -60,7 +66,7 @@ def visible_part(styler: Any) -> pd.DataFrame:
     if styler.hide_column_names:
         frame = frame.set_axis(frame.columns.set_names([None] * frame.columns.nlevels), axis=1)
     if all(styler.hide_index_):
-        frame = frame if _counts_rows(frame.index) else frame.reset_index(drop=True)
+        frame = frame.reset_index(drop=True)
     elif any(styler.hide_index_):
         frame = frame.set_axis(_visible_levels(frame.index, styler.hide_index_))
     if all(styler.hide_columns_):

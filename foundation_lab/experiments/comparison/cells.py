@@ -32,7 +32,7 @@ IN_UNIT_OF_METRIC: Final = (
 )
 """The columns of a frame whose unit is that of their row's metric."""
 
-KIND_OF_UNIT: Final = {"s": "seconds", "1/s": "rate", "%": "share", "": "number"}
+FRAME_UNITS: Final = {"s": SECONDS, "1/s": PER_SECOND, "%": SHARE, "": NUMBER}
 """How a frame displays the values of a metric, by `Metric.unit`."""
 
 _UNITS: Final[dict[str | None, str]] = {"time": SECONDS, "rate": PER_SECOND, "share": SHARE}

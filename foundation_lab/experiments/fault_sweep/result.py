@@ -9,13 +9,14 @@ from typing import TYPE_CHECKING, Any, Final
 
 import polars as pl
 
-from foundation_lab.analytics.result_frame import with_units
+from foundation_lab.documents.frames import with_units
 from foundation_lab.documents.result import Result
 from foundation_lab.errors import InvalidRecording, SimulationFailed
 from foundation_lab.experiments.fault_sweep import wording
 from foundation_lab.experiments.fault_sweep.search import TOLERATED
 from foundation_lab.recording.objectives import names
 from foundation_lab.recording.objectives.declaring import Objective
+from foundation_lab.units.values import SECONDS
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -97,7 +98,7 @@ class FaultSweep(Result):
             )
             for each in self._findings
         ]
-        units = dict.fromkeys(("breaks_at", "stays_down_at", "defect_at", "start"), "seconds")
+        units = dict.fromkeys(("breaks_at", "stays_down_at", "defect_at", "start"), SECONDS)
         return with_units(pl.DataFrame(rows, _SCHEMA, orient="row"), units)
 
     @property

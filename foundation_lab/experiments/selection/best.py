@@ -8,9 +8,9 @@ from typing import TYPE_CHECKING, Any, Final
 import polars as pl
 
 from foundation_lab._interface.suggestions import refuse_unknown_keywords
-from foundation_lab.analytics.result_frame import with_units
+from foundation_lab.documents.frames import with_units
 from foundation_lab.documents.result import Result
-from foundation_lab.experiments.comparison.cells import KIND_OF_UNIT
+from foundation_lab.experiments.comparison.cells import FRAME_UNITS
 from foundation_lab.experiments.selection.wording import card_of
 
 if TYPE_CHECKING:
@@ -87,7 +87,7 @@ class Best(Result):
             )
             for place, standing in ranking.rows.items()
         ]
-        units = dict.fromkeys(_VALUES, KIND_OF_UNIT[ranking.metric.unit]) | {"success": "share"}
+        units = dict.fromkeys(_VALUES, FRAME_UNITS[ranking.metric.unit]) | {"success": "share"}
         return with_units(ranking.results._table(list(ranking.rows), rows, _SCHEMA), units)
 
     @property

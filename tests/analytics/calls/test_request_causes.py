@@ -23,9 +23,9 @@ from foundation_lab import (
     inject,
     request,
 )
-from foundation_lab.analytics.display import about_of
 from foundation_lab.errors import BackendError, Rejected, ServiceError, UnknownName
 from tests.analytics import kinds
+from tests.captions import caption_of
 from tests.formats.span_writers import Spans
 
 
@@ -53,7 +53,7 @@ def why(sim, action, requests=1, pause=0):
     sim.run(until=50)
     run = sim.recording
     found = analytics.causes(run, run.frame("request.started")["correlation_id"][-1])
-    assert about_of(found).caption == found["detail"][-1]
+    assert caption_of(found) == found["detail"][-1]
     return found["detail"][-1]
 
 
@@ -163,7 +163,7 @@ def test_a_fault_that_strikes_no_request_is_named_only_while_it_lasts(world):
 @pytest.mark.parametrize("kind", ["nested", "traces", "broker", "agents"])
 def test_the_id_of_any_row_of_the_requests_is_explained(kind):
     run = kinds.KINDS[kind]()
-    caption = about_of(analytics.causes(run, run.requests["correlation_id"][-1])).caption
+    caption = caption_of(analytics.causes(run, run.requests["correlation_id"][-1]))
     assert caption.startswith("The vote" if kind == "agents" else "The request")
     with pytest.raises(UnknownName, match=r"correlation_id from recording\.requests"):
         analytics.causes(run, "nothing")
@@ -172,7 +172,7 @@ def test_the_id_of_any_row_of_the_requests_is_explained(kind):
 def test_a_request_without_an_id_or_a_status_is_not_called_a_success():
     run = formats.read_calls(pl.DataFrame({"time": [1, 2], "duration": 0.5}), unit="s")
     found = analytics.causes(run, run.requests["sequence"][0])
-    assert "ended without a known failure" in about_of(found).caption
+    assert "ended without a known failure" in caption_of(found)
 
 
 def test_a_second_attempt_is_named_and_a_first_is_not(world):
@@ -223,7 +223,7 @@ def test_a_trace_names_the_operation_that_failed_last(tmp_path):
     spans.add("db", "SELECT", "server", (1, 3), page, failed=True, tags={"reason": "private"})
     spans.add("cache", "GET", "server", (1, 2), page, failed=True)
     run = spans.read(tmp_path)
-    text = about_of(analytics.causes(run, run.requests["correlation_id"][0])).caption
+    text = caption_of(analytics.causes(run, run.requests["correlation_id"][0]))
     assert "request to shop" in text
     assert "because db (SELECT) failed" in text
     assert "private" not in text
@@ -239,7 +239,7 @@ def test_of_the_requests_with_one_id_the_failed_one_is_explained():
         }
     )
     run = formats.read_calls(rows, unit="s")
-    assert "1 s after it began" in about_of(analytics.causes(run, "a")).caption
+    assert "1 s after it began" in caption_of(analytics.causes(run, "a"))
 
 
 def test_the_wait_is_that_of_the_longest_call_of_the_request_itself(world):

@@ -6,6 +6,7 @@ from foundation_lab import Crash, Latency, Partition, analytics, inject, lab
 from foundation_lab.agents import Coordinator
 from foundation_lab.analytics.calls.session_causes import listed
 from foundation_lab.analytics.display import about_of
+from tests.captions import caption_of
 from tests.recording.sessions import teams
 
 
@@ -40,7 +41,7 @@ def test_compare_compares_sessions_also_beside_requests():
     (finding,) = lab.compare(near.sessions, far.sessions).findings
     assert (finding.slice, finding.ratio) == ("all votes", pytest.approx(5))
     assert lab.compare(near, far).regressions[0].slice == "all votes"
-    assert "recording.sessions" in about_of(analytics.heat_map(near, by="service")).caption
+    assert "recording.sessions" in caption_of(analytics.heat_map(near, by="service"))
     with pytest.raises(ValueError, match="same kind of work"):
         lab.compare(near, far.sessions)
 
@@ -60,7 +61,7 @@ def test_each_obstacle_of_a_failed_vote_is_named():
     )
     sim.run(until=20)
     found = analytics.causes(sim.recording, "v")
-    assert about_of(found).caption == (
+    assert caption_of(found) == (
         "The vote 'v' timed out at 3 s, after 2 s; 1 of 6 agents had answered (1 for yes). "
         "Lost: vote_request to bela (partition). Too late: vote from chen (by 1.04 s). "
         "Down: ada (crashed at 0.5 s). Not available: dora (busy). "
@@ -79,7 +80,7 @@ def test_the_chain_of_a_repeated_vote_says_that_earlier_votes_are_no_causes():
     failed = sim.recording.sessions.filter(outcome="timeout").row(-1, named=True)
     with pytest.warns(UserWarning, match=f"earlier sessions.*{failed['session_id']}"):
         chain = analytics.causes(sim.recording, failed["sequence"])
-    assert "Lost: " in about_of(chain).caption
+    assert "Lost: " in caption_of(chain)
     with pytest.raises(ValueError, match="session"):
         analytics.causes(sim.recording, "vote-7")
 

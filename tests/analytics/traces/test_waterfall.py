@@ -15,12 +15,12 @@ from foundation_lab import (
     request,
 )
 from foundation_lab.agents import AgentRegistry, Coordinator, MajorityVote, Network
-from foundation_lab.analytics.display import about_of
 from foundation_lab.analytics.traces.waterfall import waterfall
 from foundation_lab.charts.drawing.marks import Points
 from foundation_lab.errors import BackendError
 from foundation_lab.reporting import charts
 from foundation_lab.telemetry.events.request import Finished
+from tests.captions import caption_of
 from tests.food_delivery import food_delivery
 from tests.reporting.worlds import play
 
@@ -196,5 +196,5 @@ def test_session_of_agents_is_a_row_below_the_call_that_began_it(waits, spent):
 def test_frames_of_calls_say_where_they_count_a_session(analysis, recording):
     with_vote = analysis(voting(waits=True))
     assert set(with_vote["service"]) == {"web", "db"}
-    assert "agent session counts as the caller's own" in about_of(with_vote).caption
-    assert "session" not in about_of(analysis(recording)).caption
+    assert "agent session counts as the caller's own" in caption_of(with_vote)
+    assert "session" not in caption_of(analysis(recording))

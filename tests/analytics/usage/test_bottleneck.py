@@ -8,7 +8,6 @@ import simpy
 
 import foundation_lab as fl
 from foundation_lab import analytics, lab
-from foundation_lab.analytics.display import about_of
 from foundation_lab.analytics.usage.actors import Requesters
 from foundation_lab.analytics.usage.bottleneck import find_bottleneck, unknown_use
 from foundation_lab.analytics.usage.statistics import figures_of
@@ -16,6 +15,7 @@ from foundation_lab.analytics.usage.time_in_system import TimeInSystem
 from foundation_lab.workloads.request import request
 from tests.analytics.usage.by_hand import history_of, refusal, visit, waiting
 from tests.analytics.usage.stations import HOLDERS, holder, random_jobs, served
+from tests.captions import caption_of
 from tests.reporting.pages import render
 
 JOBS = 500
@@ -336,7 +336,7 @@ def test_none_is_named_if_one_resource_has_the_longer_waits_and_another_is_busie
     assert named(run_with(8)) == "bursty"
     usage = analytics.resource_usage(run_with(20))
     assert usage["is_bottleneck"].to_list() == [None, None]
-    assert "both bursty and steady" in about_of(usage).caption
+    assert "both bursty and steady" in caption_of(usage)
 
 
 @pytest.mark.parametrize(("seed", "expected"), [(5, "letters"), (7, None)])

@@ -7,8 +7,8 @@ import pytest
 
 import foundation_lab as fl
 from foundation_lab import analytics
-from foundation_lab.analytics.display import about_of
 from tests.analytics.usage.stations import holder, served
+from tests.captions import caption_of
 
 
 def usage_without_facts(sim, **services):
@@ -53,7 +53,7 @@ def test_abandoned_requests_leave_the_figures_of_a_backend_unknown():
     sim = served("backend", 1, [(0, 1), (2, 50), (3, 1)], patience=2)
     usage = usage_without_facts(sim, it={"concurrency": 1})
     assert usage["capacity", "utilisation", "is_bottleneck"].rows() == [(1, None, None)]
-    assert "how busy it was" in about_of(usage).caption
+    assert "how busy it was" in caption_of(usage)
 
 
 def test_a_pool_counts_from_its_creation_and_releases_only_its_own_connections():

@@ -15,6 +15,7 @@ from foundation_lab.recording.recording import Recording
 from foundation_lab.reporting import charts, summarise
 from tests.analytics.usage.by_hand import history_of, refusal, visit
 from tests.analytics.usage.stations import HOLDERS, KINDS, random_jobs, served, station
+from tests.captions import caption_of
 from tests.reporting.pages import render
 
 MAIN = ("utilisation", "mean_queue", "max_queue", "still_waiting", "mean_wait")
@@ -265,8 +266,8 @@ def test_a_backend_keeps_its_name_beside_a_namesake():
     sim.process(pool.call(db.request))
     usage = analytics.resource_usage(run(sim, 2))
     assert dict(usage["kind", "resource"].rows()) == {"pool": "db.pool", "backend": "db"}
-    assert "2 resources, 0 s to 2 s" in about_of(usage).caption
-    assert "no bottleneck" in about_of(usage).caption
+    assert "2 resources, 0 s to 2 s" in caption_of(usage)
+    assert "no bottleneck" in caption_of(usage)
     assert "mean_wait" in about_of(usage).seconds
     assert "utilisation" in about_of(usage).main_columns
 

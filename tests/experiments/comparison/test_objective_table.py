@@ -9,13 +9,13 @@ from xml.etree import ElementTree as ET
 import polars as pl
 import pytest
 from bs4 import BeautifulSoup
+from foundation_lab.cli.printing.sweep_tables import render_tables
 from polars.testing import assert_frame_equal
 
 from foundation_lab import Backend, Simulation, Workload, lab, poisson
 from foundation_lab.analytics.objectives.frame import SCHEMA
 from foundation_lab.analytics.objectives.verdicts import Verdict
-from foundation_lab.analytics.result_frame import units_of
-from foundation_lab.cli.printing.sweep_tables import render_tables
+from foundation_lab.documents.frames import units_of
 from foundation_lab.experiments.comparison.tables import of_summary
 from foundation_lab.experiments.metrics import Limit
 from foundation_lab.experiments.outcome import Outcome

@@ -17,7 +17,7 @@ from foundation_lab import (
     lab,
     poisson,
 )
-from foundation_lab.analytics.display import about_of
+from tests.captions import caption_of
 from tests.experiments.models import sweep_here
 
 
@@ -75,4 +75,4 @@ def analysed(name):
 
 
 def caption(result):
-    return about_of(result).caption
+    return caption_of(result)

@@ -5,7 +5,6 @@ import pytest
 
 import foundation_lab as fl
 from foundation_lab import analytics, lab
-from foundation_lab.analytics.display import about_of
 from foundation_lab.analytics.named_series.grid import Grid
 from foundation_lab.analytics.named_series.service_series import series_of_services
 from foundation_lab.analytics.run_tables.bottleneck import among_services
@@ -15,6 +14,7 @@ from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.work.custom_services import doubtful_utilisations, undeclared_services
 from foundation_lab.reporting import summarise
 from foundation_lab.reporting.views.activity import activity
+from tests.captions import caption_of
 
 
 def service_with(loop):
@@ -512,7 +512,7 @@ def test_time_outside_work_is_declared_or_doubted(before, after, is_declared):
     run = lab.run(lambda seed: built(loop, [0, 1]), until=10)
     assert list(doubtful_utilisations(run.facts)) == ([] if is_declared else ["it"])
     assert run.facts.resources[0].away_seconds == (0 if is_declared else 4)
-    caption = about_of(analytics.resource_usage(run)).caption
+    caption = caption_of(analytics.resource_usage(run))
     assert ("job.finish()" in caption) != is_declared
 
 

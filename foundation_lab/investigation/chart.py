@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 import polars as pl
 
@@ -22,11 +22,9 @@ from foundation_lab.charts.palette import (
     RED,
     translucent,
 )
+from foundation_lab.investigation.result import Investigation
 from foundation_lab.recording.dates import dates
 from foundation_lab.units.formatting import duration_text, share_text
-
-if TYPE_CHECKING:
-    from foundation_lab.investigation import Investigation
 
 _MOST_SERVICES: Final = 6
 _MOST_EVENTS: Final = 100
@@ -56,16 +54,7 @@ _ROOM_FOR_LABELS: Final = 1.45
 
 
 def investigation(found: Investigation) -> Chart:
-    """Return the figure of `lab.investigate`.
-
-    The upper panels show errors and latency of the requests, with the changed period in red, and
-    faults, deployments and alerts as marks. The lowest one shows the time that requests spent in
-    each service and in transit to it, before and during the change; the likeliest cause is first.
-
-    If the answer rests on logs or metrics alone, the chart shows the strength of their clues.
-    """
-    from foundation_lab.investigation.result import Investigation  # noqa: PLC0415  (an add-on)
-
+    """Return the chart that `reporting.charts.investigation` describes."""
     require_result("found", found, Investigation, "lab.investigate")
     requests = found.requests
     is_in_traces = found.clues.filter(source="traces", service=found.service or "").height > 0

@@ -11,7 +11,8 @@ from polars.testing import assert_frame_equal
 
 from foundation_lab import analytics, lab
 from foundation_lab.analytics.display import About, described
-from foundation_lab.analytics.result_frame import with_units
+from foundation_lab.documents.frames import with_units
+from foundation_lab.units.values import SECONDS, SHARE
 
 CALLS = pl.DataFrame(
     {"service": ["db", "web"], "start": 0.0, "duration": [0.25, 1.5], "outcome": "ok"}
@@ -65,7 +66,7 @@ def test_selection_pickles_as_a_plain_frame_without_the_caption_of_the_result():
 
 def test_value_that_occurs_with_two_units_needs_its_key():
     rows = pl.DataFrame({"metric": ["success", "p99", "p50"], "estimate": [1.0, 1.0, 0.5]})
-    mixed = with_units(rows, {"estimate": ["share", "seconds", "seconds"]}, key="metric")
+    mixed = with_units(rows, {"estimate": [SHARE, SECONDS, SECONDS]}, key="metric")
     assert shown(mixed)[1::2] == ["100 %", "1 s", "500 ms"]
     assert shown(mixed.select("estimate")) == ["1.0", "1.0", "0.5"]
     assert shown(mixed.tail(1).select("estimate")) == ["500 ms"]
