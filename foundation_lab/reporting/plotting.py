@@ -33,19 +33,19 @@ from foundation_lab.analytics.named_series.table import holds_series, time_serie
 from foundation_lab.analytics.named_series.windows import round_window
 from foundation_lab.analytics.objectives.frame import table_behind
 from foundation_lab.analytics.plots import (
-    change_plots,
+    changes as change_plots,
+    columns as series_plots,
     distribution_plots,
     inference,
-    named_series_plots,
     relation_plots,
     seed_plots,
-    series_plots,
+    series as named_series_plots,
     service_map,
-    stream_plots,
-    usage_plots,
+    streams as stream_plots,
+    tables as usage_plots,
 )
-from foundation_lab.analytics.plots.analysis_plots import analysis_chart
-from foundation_lab.analytics.plots.objective_plot import objective_chart
+from foundation_lab.analytics.plots.analyses import analysis_chart
+from foundation_lab.analytics.plots.objectives import objective_chart
 from foundation_lab.analytics.plots.parts import uncovered
 from foundation_lab.analytics.run_tables.frames import TABLE_OF_A_RUN
 from foundation_lab.analytics.runs import RUN, AcrossSeeds, require_runs, stacked

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final
 import numpy as np
 import polars as pl
 
-from foundation_lab.analytics.plots.curve_plots import panel_height, scale_of
+from foundation_lab.analytics.plots.analysis_curves import panel_height, scale_of
 from foundation_lab.charts.drawing.canvas import Canvas
 from foundation_lab.charts.drawing.chart import Axis
 from foundation_lab.charts.drawing.marks import Bars

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final
 import numpy as np
 
 from foundation_lab.analytics.explore.wording.phrases import column_label
-from foundation_lab.analytics.plots import curve_plots
+from foundation_lab.analytics.plots import analysis_curves as curve_plots
 from foundation_lab.analytics.plots.seed_plots import BANDS
 from foundation_lab.charts.drawing.labels import labels_of
 from foundation_lab.charts.drawing.marks import Dash, Line, Marker

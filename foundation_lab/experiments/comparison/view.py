@@ -7,7 +7,7 @@ from dataclasses import replace
 from functools import cached_property, partial
 from typing import TYPE_CHECKING, Any, Final
 
-from foundation_lab.analytics.plots.objective_plot import objective_chart
+from foundation_lab.analytics.plots.objectives import objective_chart
 from foundation_lab.documents.blocks import Figure, Paragraph, Role, Section
 from foundation_lab.documents.files import Document, write
 from foundation_lab.documents.result import Result

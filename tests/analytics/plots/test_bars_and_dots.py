@@ -5,7 +5,7 @@ import polars as pl
 import pytest
 
 from foundation_lab.analytics.display import About
-from foundation_lab.analytics.plots import usage_plots
+from foundation_lab.analytics.plots import tables as usage_plots
 from foundation_lab.analytics.plots.parts import has_fixed_interval
 
 

@@ -7,7 +7,7 @@ import pytest
 
 from foundation_lab import analytics
 from foundation_lab.analytics.display import About
-from foundation_lab.analytics.plots import relation_plots, series_plots
+from foundation_lab.analytics.plots import columns as series_plots, relation_plots
 from foundation_lab.analytics.plots.parts import over_time
 from foundation_lab.reporting.plotting import plot
 from foundation_lab.units.formatting import window_for

@@ -11,10 +11,10 @@ from foundation_lab.analytics.display import About, described, statistics_of
 from foundation_lab.analytics.explore.survey import ROW_UNIT
 from foundation_lab.analytics.explore.wording.phrases import column_label
 from foundation_lab.analytics.plots import distribution_plots
+from foundation_lab.analytics.plots.analysis_curves import curve_chart
 from foundation_lab.analytics.plots.breakdown_plot import breakdown_chart
-from foundation_lab.analytics.plots.curve_plots import curve_chart
 from foundation_lab.analytics.plots.histogram_plot import histogram_chart
-from foundation_lab.analytics.plots.usage_plots import figures_of_groups
+from foundation_lab.analytics.plots.tables import figures_of_groups
 from foundation_lab.analytics.plots.window_plot import window_chart
 from foundation_lab.charts.drawing.canvas import empty_chart
 from foundation_lab.errors import warn_without_failing
