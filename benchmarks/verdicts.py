@@ -9,7 +9,7 @@ import sys
 from collections import Counter
 
 import foundation_lab as fl
-from foundation_lab.analytics.run_tables.aggregate_summary import requests_of
+from foundation_lab.analytics.run_tables.aggregates import requests_of
 from foundation_lab.analytics.streams.account import requests_in
 from foundation_lab.recording.aggregates.aggregates import Aggregates
 

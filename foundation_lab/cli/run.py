@@ -485,12 +485,13 @@ def _report_sent(facts: Facts, *, quiet: bool) -> None:
 
 def _aggregate(make_run: Callable[..., Any], name: str, saving: _Saving) -> None:
     """Make a run without keeping events; save its aggregates and print a summary."""
+    from foundation_lab.analytics.run_tables.aggregates import verdicts_of
     from foundation_lab.cli.output_files import save
     from foundation_lab.errors import SimulationFailed
     from foundation_lab.output.ownership import AGGREGATES
     from foundation_lab.output.reservation import reserved
     from foundation_lab.recording.aggregates.aggregates import Aggregates
-    from foundation_lab.reporting import summarise_aggregates
+    from foundation_lab.reporting.summary import for_json, summarise_aggregates
 
     as_json, quiet, failure = saving.as_json, saving.quiet, None
     target = Path("runs") / f"{name}.json" if saving.out is None else saving.out
@@ -505,19 +506,16 @@ def _aggregate(make_run: Callable[..., Any], name: str, saving: _Saving) -> None
         _report_sent(aggregates.facts, quiet=quiet)
         _warn_of_lost_waits(aggregates.facts)
         saved = save(aggregates.write, output, AGGREGATES)
-    summary = summarise_aggregates(aggregates)
     if as_json:
-        import msgspec
-
-        print_json({**msgspec.to_builtins(summary), "aggregates": _text(saved.path)})
+        print_json({**for_json(summarise_aggregates(aggregates)), "aggregates": _text(saved.path)})
     elif not quiet:
         from foundation_lab.cli.printing.terminal import render_aggregates
 
         notes = [each.note for each in aggregates.facts._all_cautions if each._is_about_coverage]
-        print_table(render_aggregates(summary, notes))
+        print_table(render_aggregates(aggregates, notes))
         if saved.path is not None:
             show(f"aggregates  {saved.path}")
-    met = all(verdict.met for verdict in summary.objectives)
+    met = all(verdict.met for verdict in verdicts_of(aggregates))
     _end(failure, aggregates.facts.status, "the aggregates cover", saved, met=met)
 
 
@@ -574,13 +572,12 @@ def _summary(evidence: Evidence) -> list[Block]:
 def _print_json(
     recording: Recording, blocks: Sequence[Block], folder: Path | None, page: Path | None
 ) -> None:
-    import msgspec
 
     from foundation_lab.documents import text
-    from foundation_lab.reporting import summarise
+    from foundation_lab.reporting.summary import for_json, summarise
 
     verdicts = [block for block in blocks if getattr(block, "tone", None)]
-    whole = {**msgspec.to_builtins(summarise(recording)), "answer": text.render(verdicts)}
+    whole = {**for_json(summarise(recording)), "answer": text.render(verdicts)}
     print_json({**whole, "recording": _text(folder), "report": _text(page)})
 
 

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Final
 import numpy as np
 from msgspec.structs import replace
 
-from foundation_lab.analytics.run_tables.aggregate_summary import counted_stream
+from foundation_lab.analytics.run_tables.aggregates import counted_stream
 from foundation_lab.analytics.streams.account import Account, Client, client_of
 from foundation_lab.measures.items import Items
 from foundation_lab.measures.measure import measure

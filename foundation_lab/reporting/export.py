@@ -5,7 +5,7 @@
 | `parquet` | `events.parquet` (one row per event) and `<event name>.parquet` for each event name |
 | `csv`     | the same as `.csv` |
 | `json`    | the same as `.ndjson`, one object per line, and `summary.json` |
-| `xlsx`    | `summary.xlsx`: the tables of the summary, one per sheet |
+| `xlsx`    | `summary.xlsx`: the tables of the run, one per sheet |
 | `otlp`    | `traces.jsonl`: the calls as spans of OpenTelemetry |
 | `chrome`  | `trace.json`: the calls as a Chrome trace, for Perfetto and ``chrome://tracing`` |
 
@@ -26,7 +26,9 @@ import msgspec
 import polars as pl
 
 from foundation_lab._interface.suggestions import explains_keywords
-from foundation_lab.analytics.run_tables.summary import summarise
+from foundation_lab.analytics.run_tables.catalogue import COMPONENT_TABLES, MAIN_TABLES, table_named
+from foundation_lab.documents import excel
+from foundation_lab.documents.table import Column, Table
 from foundation_lab.output.file_names import table_stems
 from foundation_lab.output.ownership import export_of, mark_unchanged
 from foundation_lab.output.reservation import reserved
@@ -34,10 +36,7 @@ from foundation_lab.recording.exports.files import write_chrome, write_otlp
 from foundation_lab.recording.inputs import opened
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.storage.batches import written
-from foundation_lab.recording.time_units import formatter_of
-from foundation_lab.reporting.documents.result_sheets import summary_sheet
-from foundation_lab.reporting.tables import tables
-from foundation_lab.reporting.workbook import workbook
+from foundation_lab.reporting.summary import for_json, summarise
 from foundation_lab.telemetry.pattern import StoredName
 
 Format = Literal["parquet", "csv", "xlsx", "json", "otlp", "chrome"]
@@ -126,7 +125,7 @@ def _write_json(recording: Recording, folder: Path) -> None:
         # Python writes the file: polars 1.37 does not report that its last write failed.
         with (folder / f"{name}.ndjson").open("wb") as file:
             file.writelines(batch.write_ndjson().encode() for batch in batches)
-    summary = msgspec.json.encode(summarise(recording))
+    summary = msgspec.json.encode(for_json(summarise(recording)))
     (folder / "summary.json").write_bytes(msgspec.json.format(summary, indent=2) + b"\n")
 
 
@@ -139,11 +138,12 @@ def _write_chrome(recording: Recording, folder: Path) -> None:
 
 
 def _write_xlsx(recording: Recording, folder: Path) -> None:
-    summary = summarise(recording)
-    run = list(msgspec.to_builtins(summary.run).items())
-    write = formatter_of(recording)
-    sheets = [summary_sheet(table, summary, write) for table in tables(summary)]
-    (folder / "summary.xlsx").write_bytes(workbook({"run": run}, sheets, is_report=False))
+    run = for_json(summarise(recording))["run"]
+    run["defects"] = "\n".join(run["defects"]) or None
+    about = Table([Column("field", list(run)), Column("value", list(run.values()))], name="run")
+    tables = [table_named(recording, name) for name in (*MAIN_TABLES, *COMPONENT_TABLES)]
+    content = excel.render(recording.facts.name, [about, *filter(None, tables)], is_report=False)
+    (folder / "summary.xlsx").write_bytes(content)
 
 
 def _tables(recording: Recording) -> Iterator[tuple[str, Iterator[pl.DataFrame]]]:

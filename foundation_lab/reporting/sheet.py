@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
-from foundation_lab.analytics.description import Column, Table
+from foundation_lab.reporting.tables import Column, Table
 from foundation_lab.units.values import (
     COUNT,
     NUMBER,
@@ -20,7 +20,7 @@ from foundation_lab.units.values import (
 )
 
 if TYPE_CHECKING:
-    from foundation_lab.analytics.description import Kind
+    from foundation_lab.reporting.tables import Kind
 
 Units: TypeAlias = Mapping[str, str | Sequence[str]]
 """For each column of measurements, a unit from `units.values`, or else one for each row."""

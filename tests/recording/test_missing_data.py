@@ -23,11 +23,11 @@ from foundation_lab import (
     poisson,
     telemetry,
 )
-from foundation_lab.analytics.run_tables.aggregate_summary import summarise_aggregates
 from foundation_lab.errors import RunInterrupted
 from foundation_lab.prose import plain, statement_of
 from foundation_lab.recording.advisories import advisories_on
 from foundation_lab.recording.missing_data import gaps_in
+from foundation_lab.reporting.summary import summarise_aggregates
 from tests.testing.inner import run_pytest
 
 pytest_plugins = ["pytester"]

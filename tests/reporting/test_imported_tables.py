@@ -1,9 +1,9 @@
 """The tables of a summary in the report of an import."""
 
-from foundation_lab.analytics.description import Column
-from foundation_lab.reporting import summarise
 from foundation_lab.reporting.imported_tables import for_imports
-from foundation_lab.reporting.tables import Table
+
+from foundation_lab.reporting import summarise
+from foundation_lab.reporting.tables import Column, Table
 from tests.reporting.worlds import play
 
 

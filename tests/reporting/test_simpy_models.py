@@ -6,7 +6,7 @@ import pytest
 import simpy
 
 from foundation_lab import analytics, lab
-from foundation_lab.analytics.run_tables.bottleneck import finding
+from foundation_lab.analytics.run_tables.waiting import finding
 from foundation_lab.reporting import charts, summarise, tables
 from foundation_lab.reporting.findings.evidence import Evidence
 from foundation_lab.reporting.findings.opening import answer, reasons

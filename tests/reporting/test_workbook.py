@@ -9,9 +9,8 @@ from decimal import Decimal
 import pytest
 from python_calamine import CalamineWorkbook
 
-from foundation_lab.analytics.description import Column
 from foundation_lab.reporting.sheet import Sheet
-from foundation_lab.reporting.tables import Table
+from foundation_lab.reporting.tables import Column, Table
 from foundation_lab.reporting.workbook import workbook
 
 

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 import msgspec
 import pytest
 
-from foundation_lab.analytics.run_tables.aggregate_summary import CountedError
+from foundation_lab.analytics.run_tables.aggregates import CountedError
 from foundation_lab.recording.aggregates.aggregates import Aggregates
 from foundation_lab.reporting import AggregateSummary, Summary, summarise, summarise_aggregates
 from foundation_lab.simulation.engine import Simulation

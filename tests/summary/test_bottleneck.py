@@ -4,7 +4,7 @@ import simpy
 
 import foundation_lab as fl
 from foundation_lab import lab
-from foundation_lab.analytics.run_tables.bottleneck import among_services, evidence, finding
+from foundation_lab.analytics.run_tables.waiting import among_services, evidence, finding
 from foundation_lab.reporting import summarise
 
 

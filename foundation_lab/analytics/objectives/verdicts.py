@@ -52,7 +52,7 @@ class Verdict(msgspec.Struct, frozen=True):
         start: The start of the objective's period in virtual seconds, or ``None``.
         until: The end of the period, or ``None``.
         undecided: The reason why there is no verdict, or ``None``.
-        in_model_time: True if times are in the unit of a SimPy model. JSON omits it otherwise.
+        in_model_time: True if times are in the unit of a SimPy model.
         declares_time_unit: Likewise, true if they were converted from that unit to seconds.
         bounds: The range of the value, if work of unknown outcome could change it visibly. JSON
             omits it otherwise, and has ``null`` for an infinite upper bound.

@@ -7,7 +7,7 @@ from functools import cached_property
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from foundation_lab.analytics.objectives.indicators.subjects import stream_of
-from foundation_lab.analytics.run_tables.summary import lazy_summary
+from foundation_lab.analytics.objectives.verdicts import objectives as verdicts_of
 from foundation_lab.measures.items import ROUNDING
 from foundation_lab.measures.measure import measure
 from foundation_lab.measures.metrics import QUANTILES, success_within
@@ -103,7 +103,7 @@ class Limits:
     def __init__(self, source: Source) -> None:
         self._source, data = source, source.data
         self._run = data if isinstance(data, Recording) and objectives_in(data.facts) else None
-        self.verdicts = () if self._run is None else lazy_summary(self._run).objectives
+        self.verdicts = () if self._run is None else verdicts_of(self._run)
 
     def of_stream(self, subject: Subject) -> list[Limit]:
         """Return the limits of a stream."""

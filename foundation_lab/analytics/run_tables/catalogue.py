@@ -22,7 +22,6 @@ from foundation_lab.analytics.run_tables.tokens import tokens_table
 from foundation_lab.analytics.run_tables.usage import ServiceUsage, service_usage
 from foundation_lab.analytics.streams.account import SUCCESSES_ONLY, Client, requests_in
 from foundation_lab.analytics.streams.latency import metric_columns
-from foundation_lab.documents.blocks import Section
 from foundation_lab.documents.table import Table
 from foundation_lab.measures.metrics import COLUMNS
 from foundation_lab.recording.remembered import once_per_run
@@ -85,15 +84,6 @@ def title_of(recording: Recording, name: str) -> str:
     if name == "clients" and imports.lists_receivers(recording):
         return "Requests by service"
     return _SOURCES[name].title
-
-
-def sections_named(recording: Recording, names: Sequence[str]) -> list[Section]:
-    """Return a section for each of some tables that has rows."""
-    return [
-        Section(title_of(recording, name), [table], anchor=table.name)
-        for name in names
-        if (table := table_named(recording, name))
-    ]
 
 
 def expression_of(recording: Recording, name: str) -> str:
@@ -185,7 +175,7 @@ _SOURCES: Final = PLAIN_SOURCES | {
     "clients": Source(Client.about.title, _clients),
     "streams": source_of(periods.Period, periods.totals, _STREAMS),
     "periods": Source(periods.Period.about.title, _periods),
-    "model_stores": source_of(simpy_models.ModelStore, simpy_models.stores),
+    "model_stores": source_of(simpy_models.ModelStore, simpy_models.model_stores),
     "timings": Source(Timing.about.title, _timings),
     "failures": Source(Failure.about.title, _failures),
     "protocols": Source(agents.SESSIONS.title, agents.sessions_table),

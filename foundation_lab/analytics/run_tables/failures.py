@@ -55,15 +55,11 @@ class Failures(msgspec.Struct, frozen=True):
         groups: The most frequent groups, in descending order.
         other_groups: Number of other groups.
         other_count: Number of errors in the other groups.
-        types: Number of occurrences by type of error, in descending order. An error is reported by
-            each service that it passes through, so this is the count of the event name that
-            reported the type most often.
     """
 
     groups: tuple[Failure, ...]
     other_groups: int
     other_count: int
-    types: dict[str, int] = {}
 
 
 @once_per_run
@@ -90,14 +86,7 @@ def failures(recording: Recording) -> Failures:
     )
     rest = grouped.slice(_MOST_GROUPS)
     groups = tuple(Failure(**row) for row in grouped.head(_MOST_GROUPS).iter_rows(named=True))
-    types = (
-        grouped.group_by("error", "event")
-        .agg(pl.col("count").sum())
-        .group_by("error")
-        .agg(pl.col("count").max())
-        .sort("count", "error", descending=[True, False])
-    )
-    return Failures(groups, rest.height, int(rest["count"].sum()), dict(types.iter_rows()))
+    return Failures(groups, rest.height, int(rest["count"].sum()))
 
 
 def _errors(recording: Recording, event: str) -> pl.DataFrame | None:

@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 import re
-from typing import TYPE_CHECKING, Any, Final, cast
+from typing import TYPE_CHECKING, Any, Final
 
 import polars as pl
 
-from foundation_lab.analytics import description
 from foundation_lab.analytics.display import About, described
 from foundation_lab.analytics.objectives.verdicts import Verdict, objectives
 from foundation_lab.analytics.run_tables.catalogue import PLAIN_SOURCES, source_of
@@ -106,18 +105,3 @@ def frame_of_table(recording: Recording, name: str, title: str, table: Table) ->
         notes=tuple(note.removesuffix(".") for note in notes),
     )
     return described(with_facts_of(recording, pl.DataFrame(columns)), about)
-
-
-def expression_of(name: str) -> str:
-    """Return how a user gets a table as a frame, such as ``run.retries``."""
-    return f"run.frame({name!r})"
-
-
-def table_named(recording: Recording, name: str) -> description.Table:
-    """Return a table for `reporting.notebook_html`."""
-    title, compute = _SOURCES[name]
-    columns = compute(recording).columns
-    kinds = tuple(description.Column(each.name, cast("Any", each.unit)) for each in columns)
-    return description.Table(
-        name, title, kinds, tuple(zip(*(c.values for c in columns), strict=True))
-    )

@@ -2,20 +2,14 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, ClassVar, Final, NamedTuple
+from typing import Any, ClassVar, Final, NamedTuple
 
 import msgspec
 import numpy as np
 import polars as pl
 from msgspec.structs import astuple
 
-from foundation_lab.analytics.description import (
-    Description,
-    Seconds,
-    Share,
-    Table,
-    table_of_entries,
-)
+from foundation_lab.analytics.description import Description, Seconds, Share
 from foundation_lab.analytics.run_tables.usage import by_queue
 from foundation_lab.analytics.usage.history import OF_SIMPY
 from foundation_lab.recording.entities.counts import process_counts
@@ -26,11 +20,6 @@ from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.remembered import once_per_run
 from foundation_lab.telemetry.events.simpy import ProcessChanged, ProcessWaited, ResourceChanged
 from foundation_lab.telemetry.store_facts import POOL, QUEUE
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from foundation_lab.analytics.run_tables.summary import Run
 
 OWN_UNIT: Final = "Times are in the model's own unit."
 
@@ -145,18 +134,6 @@ class ModelProcess(msgspec.Struct, frozen=True):
     timer_wins: int | None = None
 
 
-def table_on_clock(name: str, entry_type: Any, entries: Sequence[Any], run: Run) -> Table:
-    """Return `table_of_entries`. That of a SimPy model gets its unit, or says that it has none."""
-    table = table_of_entries(name, entry_type, entries)
-    if not issubclass(entry_type, ModelResource | ModelProcess):
-        return table
-    if run.declares_time_unit is True:
-        return table
-    columns = (c._replace(kind="number") if c.kind == "seconds" else c for c in table.columns)
-    table = table._replace(columns=tuple(columns))
-    return table if entry_type is ModelStore else table._replace(note=f"{OWN_UNIT} {table.note}")
-
-
 @once_per_run
 def model_resources(recording: Recording) -> tuple[ModelResource, ...]:
     """Return the resources, the one with the longest mean queue first.
@@ -173,16 +150,10 @@ def model_resources(recording: Recording) -> tuple[ModelResource, ...]:
     return msgspec.convert(rows, tuple[ModelResource, ...])
 
 
-def stores(recording: Recording) -> tuple[ModelStore, ...]:
+def model_stores(recording: Recording) -> tuple[ModelStore, ...]:
     """Return the stores whose items were followed."""
-    return model_stores(model_resources(recording))
-
-
-def model_stores(resources: tuple[ModelResource, ...]) -> tuple[ModelStore, ...]:
-    """Return those of some resources that are stores whose items were followed."""
-    return tuple(
-        ModelStore(*astuple(resource)) for resource in resources if resource.items is not None
-    )
+    resources = model_resources(recording)
+    return tuple(ModelStore(*astuple(each)) for each in resources if each.items is not None)
 
 
 @once_per_run

@@ -13,7 +13,7 @@ import numpy as np
 from msgspec import UNSET, UnsetType
 from msgspec.structs import force_setattr
 
-from foundation_lab.analytics.description import Description, Share, Time
+from foundation_lab.analytics.description import Description, Rate, Share, Time
 from foundation_lab.analytics.streams.latency import (
     Latency,
     known_figures,
@@ -106,7 +106,7 @@ class Client(msgspec.Struct, frozen=True):
     rejected: int
     cancelled: int
     success: Share | None
-    throughput: float | None
+    throughput: Rate | None
     latency: Latency
     # Stored sweeps may lack the following fields.
     stuck: int = msgspec.field(default=0, name="overdue")

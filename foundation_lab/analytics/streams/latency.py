@@ -9,13 +9,13 @@ import msgspec
 import numpy as np
 import polars as pl
 
-from foundation_lab.analytics.description import Seconds, Share
+from foundation_lab.analytics.description import Rate, Seconds, Share
 from foundation_lab.measures.measure import measure as measure_work
 from foundation_lab.measures.metrics import LATENCIES, LATENCY_COLUMNS, METRICS, QUANTILES
 from foundation_lab.measures.study import Study
 from foundation_lab.measures.tally import Tally as WorkTally
 from foundation_lab.recording.aggregates import aggregates
-from foundation_lab.units.values import COUNT, SECONDS, SHARE
+from foundation_lab.units.values import COUNT, PER_SECOND, SECONDS, SHARE
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Mapping
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
 _Struct = TypeVar("_Struct", bound=msgspec.Struct)
 
-_TYPES: Final[dict[str, Any]] = {COUNT: int, SECONDS: Seconds, SHARE: Share}
+_TYPES: Final[dict[str, Any]] = {COUNT: int, SECONDS: Seconds, PER_SECOND: Rate, SHARE: Share}
 
 
 def with_metrics(names: Iterable[str]) -> Callable[[type[_Struct]], type[_Struct]]:

@@ -14,23 +14,23 @@ from foundation_lab.analytics.objectives.judge import TOO_LONG, stood_still
 from foundation_lab.analytics.objectives.run_verdicts import (
     table_of,
 )
-from foundation_lab.analytics.run_tables.summary import lazy_summary
+from foundation_lab.analytics.run_tables.aggregates import horizon_of, requests_of, verdicts_of
 from foundation_lab.cli.printing.run_tables import tables_of_aggregates, tables_of_recording
 from foundation_lab.documents import text
 from foundation_lab.documents.blocks import Section
 from foundation_lab.documents.card import Card
 from foundation_lab.experiments.impact.wording import noun_of
 from foundation_lab.prose import sentence, wrapped
+from foundation_lab.recording.time_units import has_unknown_unit
+from foundation_lab.recording.work.estimates import caution_on, estimates_in
 from foundation_lab.recording.work.kinds import REQUESTS
-from foundation_lab.units.formatting import count_text
+from foundation_lab.units.formatting import count_text, length_text
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
 
-    from foundation_lab.analytics.run_tables.aggregate_summary import AggregateSummary
-    from foundation_lab.analytics.run_tables.summary import Run
-    from foundation_lab.cli.printing.run_tables import Section as TitledTable
     from foundation_lab.documents.blocks import Block
+    from foundation_lab.recording.aggregates.aggregates import Aggregates
     from foundation_lab.recording.recording import Recording
 
 _WIDTH: Final = 100
@@ -44,18 +44,17 @@ _NOT_KEPT: Final = (
 
 def render(recording: Recording, blocks: Sequence[Block]) -> Text:
     """Return the sections of a run's report that a terminal shows, followed by its tables."""
-    summary = lazy_summary(recording)
-    return _page(blocks, summary.run, tables_of_recording(recording, summary))
+    return _page(blocks, recording, recording.horizon, tables_of_recording(recording))
 
 
-def render_aggregates(summary: AggregateSummary, cautions: Sequence[str] = ()) -> Text:
+def render_aggregates(aggregates: Aggregates, cautions: Sequence[str] = ()) -> Text:
     """Return the same for a run that kept only aggregates."""
-    blocks = [Section("", _card_of(summary, cautions).blocks(), tone="neutral")]
-    if summary.objectives:
-        verdicts = table_of(summary.objectives)
+    blocks = [Section("", _card_of(aggregates, cautions).blocks(), tone="neutral")]
+    if objectives := verdicts_of(aggregates):
+        verdicts = table_of(objectives)
         tone: Literal["good", "bad"] = "good" if verdicts.all_met else "bad"
         blocks.insert(0, Section("", verdicts.card.blocks(), tone=tone))
-    return _page(blocks, summary.run, tables_of_aggregates(summary))
+    return _page(blocks, aggregates, horizon_of(aggregates), tables_of_aggregates(aggregates))
 
 
 def plain_table(title: str, left: Sequence[str], right: Sequence[str]) -> Table:
@@ -75,17 +74,18 @@ def plain_table(title: str, left: Sequence[str], right: Sequence[str]) -> Table:
     return table
 
 
-def _card_of(summary: AggregateSummary, cautions: Sequence[str]) -> Card:
+def _card_of(aggregates: Aggregates, cautions: Sequence[str]) -> Card:
     """Return what aggregates reveal, the most serious fact first."""
-    facts = list(summary.run.defects)
-    for client in summary.clients:
+    requests, clients = requests_of(aggregates)
+    facts = [defect.text for defect in aggregates.facts.defects]
+    for client in clients:
         if client.standstill is not None:
             facts.append(f"{noun_of(REQUESTS, client.name)}s {stood_still(client.standstill)}")
         if client.unknown:
             facts.append(f"{count_text(client.unknown, noun_of(REQUESTS, client.name))} {TOO_LONG}")
-    if (requests := summary.requests).count:
+    if requests.count:
         facts.append(f"{requests.failed:,} of {count_text(requests.count, 'request')} failed")
-    headline, *others = facts or [f"the run had {count_text(summary.run.events, 'event')}"]
+    headline, *others = facts or [f"the run had {count_text(len(aggregates), 'event')}"]
     return Card(sentence(headline), details=others, footer=[_NOT_KEPT], cautions=cautions)
 
 
@@ -99,7 +99,12 @@ def _styled(block: Block, width: int) -> Text:
     return styled
 
 
-def _page(blocks: Sequence[Block], run: Run, sections: Iterable[TitledTable]) -> Text:
+def _page(
+    blocks: Sequence[Block],
+    run: Recording | Aggregates,
+    horizon: tuple[float, float],
+    tables: Iterable[Section],
+) -> Text:
     width = min(shutil.get_terminal_size((_WIDTH, 0)).columns, _WIDTH)
     page = Text("\n\n").join(filter(None, (_styled(block, width) for block in blocks)))
 
@@ -107,16 +112,16 @@ def _page(blocks: Sequence[Block], run: Run, sections: Iterable[TitledTable]) ->
         for line in (lines or "").splitlines():
             page.append(f"\n{wrapped(line, width)}", style)
 
-    add_line(run.error, "red")
-    if run.estimate and wrapped(run.estimate, math.inf) not in " ".join(page.plain.split()):
-        add_line(run.estimate, "yellow")
-    for section in sections:
-        if section.table.rows:
-            page.append(f"\n\n{section.title}", "bold cyan")
-            page.append(f"\n{section.table.text(width)}")
-            add_line(section.note, "dim")
+    facts, estimate = run.facts, caution_on(estimates_in(run))
+    add_line(facts.error, "red")
+    if estimate and wrapped(estimate, math.inf) not in " ".join(page.plain.split()):
+        add_line(estimate, "yellow")
+    for table in filter(None, (_styled(section, width) for section in tables)):
+        page.append("\n\n").append(table)
     page.append("\n")
-    seed = "" if run.is_imported else f"seed {run.seed} · "
-    add_line(f"{run.name} · {seed}{run.length} · {run.events:,} events · {run.status}")
-    add_line(run.call and f"made by {run.call}")
+    seed = f"seed {facts.seed} · " if facts.is_simulated else ""
+    length = length_text(horizon[1] - horizon[0], is_simpy_model=has_unknown_unit(run))
+    add_line(f"{facts.name} · {seed}{length} · {len(run):,} events · {facts.status}")
+    if facts.function is not None:
+        add_line(f"made by {facts.function}")
     return page

@@ -12,8 +12,12 @@ from foundation_lab.analytics.objectives.indicators.items import (
     graded_work,
     period_of as covered_by,
 )
-from foundation_lab.analytics.objectives.verdicts import label_of, period_of, subject_of
-from foundation_lab.analytics.run_tables.summary import lazy_summary
+from foundation_lab.analytics.objectives.verdicts import (
+    label_of,
+    objectives as verdicts_of,
+    period_of,
+    subject_of,
+)
 from foundation_lab.charts.drawing.canvas import Canvas, empty_chart
 from foundation_lab.charts.drawing.chart import Axis, Chart
 from foundation_lab.charts.drawing.marks import Steps, horizontal_rule
@@ -37,7 +41,7 @@ _NOTHING_TO_DRAW: Final = (
 
 def burn_down(run: Recording) -> Chart:
     """Return a line for each objective that has an error budget, which ends at what is left."""
-    verdicts = lazy_summary(run).objectives
+    verdicts = verdicts_of(run)
     objectives = dict(zip(verdicts, objectives_in(run.facts), strict=True))
     budgets = {each: found for each in objectives if (found := budget_of(each)) and found.allowed}
     if not budgets:

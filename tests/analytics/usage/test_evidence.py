@@ -7,7 +7,7 @@ import simpy
 
 import foundation_lab as fl
 from foundation_lab import analytics
-from foundation_lab.analytics.run_tables.bottleneck import among_services, finding
+from foundation_lab.analytics.run_tables.waiting import among_services, finding
 from foundation_lab.analytics.usage.reading import Usage
 from foundation_lab.reporting import summarise
 from tests.analytics.usage.plant import Plant

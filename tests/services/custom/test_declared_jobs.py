@@ -7,7 +7,7 @@ import foundation_lab as fl
 from foundation_lab import analytics, lab
 from foundation_lab.analytics.named_series.grid import Grid
 from foundation_lab.analytics.named_series.service_series import series_of_services
-from foundation_lab.analytics.run_tables.bottleneck import among_services
+from foundation_lab.analytics.run_tables.waiting import among_services
 from foundation_lab.analytics.usage.totals import rows_of_totals
 from foundation_lab.charts.svg.time_axis import Windows
 from foundation_lab.recording.recording import Recording

@@ -8,7 +8,7 @@ import simpy
 
 import foundation_lab
 from foundation_lab import Simulation, analytics, lab, reporting
-from foundation_lab.analytics.run_tables.bottleneck import finding
+from foundation_lab.analytics.run_tables.waiting import finding
 from tests.simulation.simpy_models.stores import (
     Thing,
     assigned_list,

@@ -12,7 +12,7 @@ import simpy
 
 import foundation_lab
 from foundation_lab import Simulation, analytics, lab
-from foundation_lab.analytics.run_tables.bottleneck import finding
+from foundation_lab.analytics.run_tables.waiting import finding
 from foundation_lab.reporting import summarise
 from foundation_lab.reporting.views.resources import resources_of
 from foundation_lab.simulation.simpy_models.run import NotRecorded

@@ -1,6 +1,6 @@
-"""Summary of a run that kept aggregates instead of events.
+"""The figures of a run that kept aggregates instead of events.
 
-It has requests, objectives, durations and errors. It lacks everything that depends on the order of
+They cover requests, objectives, durations and errors, but nothing that depends on the order of
 events, such as how long a circuit breaker was open, the use of a pool, or the times of faults.
 """
 
@@ -16,7 +16,6 @@ import polars as pl
 from foundation_lab.analytics.objectives.verdicts import Verdict, objectives_of_totals
 from foundation_lab.analytics.run_tables.failures import ERROR_FIELDS
 from foundation_lab.analytics.run_tables.incidents import of_kind
-from foundation_lab.analytics.run_tables.summary import Run, run_of
 from foundation_lab.analytics.run_tables.timings import WITH_OWN_TABLES
 from foundation_lab.analytics.streams.account import TOTAL, Client, client_of, idle
 from foundation_lab.analytics.streams.latency import Latency, latency_of
@@ -72,54 +71,10 @@ class CountedError(msgspec.Struct, frozen=True):
     count: int
 
 
-class AggregateSummary(msgspec.Struct, frozen=True):
-    """The summary of a run's aggregates.
-
-    Attributes:
-        run: The run.
-        requests: The requests of all clients together.
-        clients: The requests of each client.
-        services: The services that started, and their events.
-        durations: All durations except those of requests, faults and alerts.
-        objectives: The objectives of the scenario, and whether they were met.
-        failures: The errors, most frequent first. An error that propagates through several services
-            counts once in each.
-        events: Number of events by name.
-    """
-
-    run: Run
-    requests: Client
-    clients: tuple[Client, ...]
-    services: tuple[CountedService, ...]
-    durations: tuple[CountedDuration, ...]
-    objectives: tuple[Verdict, ...]
-    failures: tuple[CountedError, ...]
-    events: dict[str, int]
-
-
-def summarise_aggregates(aggregates: Aggregates) -> AggregateSummary:
-    """Return the summary of the aggregates of a complete, partial or empty run.
-
-    The structs and units are like those of `foundation_lab.reporting.summarise`. Counts, means and
-    extremes are exact; quantiles have an error of at most 0.8 %.
-
-    Examples:
-        >>> from foundation_lab import lab
-        >>> from foundation_lab.reporting import summarise_aggregates
-        >>> summarise_aggregates(lab.aggregate("first_run", until=1)).requests.started
-        57
-    """
-    total, by_client = requests_of(aggregates)
-    return AggregateSummary(
-        run=run_of(aggregates, *horizon_of(aggregates)),
-        requests=total,
-        clients=by_client,
-        services=counted_services(aggregates),
-        durations=counted_durations(aggregates),
-        objectives=objectives_of_totals(aggregates.facts, by_client, total),
-        failures=counted_errors(aggregates),
-        events=aggregates.counts,
-    )
+def verdicts_of(aggregates: Aggregates) -> tuple[Verdict, ...]:
+    """Return the verdict on each objective."""
+    total, clients = requests_of(aggregates)
+    return objectives_of_totals(aggregates.facts, clients, total)
 
 
 def requests_of(aggregates: Aggregates) -> tuple[Client, tuple[Client, ...]]:
