@@ -95,14 +95,11 @@ def test_lifetimes_leave_out_processes_of_the_warm_up():
 
 def test_picture_draws_level_and_queue_and_shades_the_warm_up():
     recording = recorded({"<b>": CLINIC["nurse"]}, warm_up=12)
-    body = resources_of(recording, summarise(recording)).body
+    marks = resources_of(recording).marks
     # A window is one unit of time: the slot is in use until 60, and a request waits until 30.
-    assert re.findall(r'class="(busy|wait)" d="M0 100(.*?)H120V100z"', body) == [
-        ("busy", "H0V0H60V100"),
-        ("wait", "H0V0H30V100"),
-    ]
-    assert body.count("width:10%") == 2
-    assert "<b>&lt;b&gt;</b>" in body
+    lines = {mark.name: mark.y[:120].tolist() for mark in marks if mark.name != "warm-up"}
+    assert lines == {"in use, or level": [1] * 60 + [0] * 60, "waiting": [1] * 30 + [0] * 90}
+    assert [(min(mark.x), max(mark.x)) for mark in marks if mark.name == "warm-up"] == [(0, 12)] * 2
 
 
 @pytest.mark.parametrize("shown", [render, lambda each: each._repr_html_()], ids=["report", "cell"])
@@ -219,7 +216,7 @@ def test_store_is_described_in_its_role(build, sentence, role, shown):
     summary = summarise(recording)
     found = answer_of(recording)
     assert (found.sentence, found.is_trouble) == (sentence, build is stores.overloaded)
-    assert shown in resources_of(recording, summary).body
+    assert any(shown in label.text for label in resources_of(recording).guides)
     assert "Stores of the model" in [table.title for table in tables(summary)]
 
 

@@ -215,7 +215,9 @@ def _picture(recording: Recording, example: Example | None) -> tuple[str, int]:
         return "", 0
     chart = chart_of(recording, example.trace, "", most=_MAIN_CALLS)
     height = chart.height - chart.margins.top + _ABOVE_BARS
-    chart = replace(chart, notes=(), margins=chart.margins._replace(top=_ABOVE_BARS), height=height)
+    margins = chart.margins._replace(top=_ABOVE_BARS)
+    marks = [replace(mark, in_legend=False) for mark in chart.marks]  # each row names its outcome
+    chart = replace(chart, notes=(), marks=marks, margins=margins, height=height)
     return f'<div class="figure">{picture(chart)}</div>', height
 
 

@@ -10,10 +10,12 @@ from typing import TYPE_CHECKING, Final, NamedTuple, Self
 import numpy as np
 
 from foundation_lab.analytics.named_series.grid import Grid
-from foundation_lab.charts.svg.elements import stretched
-from foundation_lab.charts.svg.panels import area
+from foundation_lab.charts.page.graphic import graphic_of
+from foundation_lab.charts.palette import BLUE, GREEN, ORANGE, RED
+from foundation_lab.charts.shapes.curves import Curve, Panel
+from foundation_lab.charts.shapes.grid import Row, grid
+from foundation_lab.charts.shapes.time import time_of
 from foundation_lab.charts.svg.time_axis import Windows
-from foundation_lab.documents.view import View
 from foundation_lab.measures.items import Items
 from foundation_lab.recording.metrics.new_rows import NewRows, source_of
 from foundation_lab.recording.metrics.rows import Wanted
@@ -21,11 +23,10 @@ from foundation_lab.reporting.views.live_requests import LiveRequests
 from foundation_lab.telemetry import events
 from foundation_lab.telemetry.pattern import StoredName
 from foundation_lab.units.clock import Clock
-from foundation_lab.units.formatting import duration_text, number_text, share_text
+from foundation_lab.units.values import NUMBER, SECONDS, SHARE, Formatter
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
+    from foundation_lab.charts.drawing.chart import Chart
     from foundation_lab.charts.drawing.scales import Numbers
     from foundation_lab.recording.recording import Recording
     from foundation_lab.simulation.engine import Simulation
@@ -45,15 +46,8 @@ _COLUMNS: Final = 30
 _RECENT: Final = 150
 """The seconds of an application that are shown: five in each column."""
 
-_LEVELS: Final = 50
-"""The different heights of an area: about one for each pixel."""
-
 _SHORTEST_WINDOW: Final = 1e-9
 """The seconds by which a count is divided if no time has passed yet."""
-
-# Heights in pixels, which follow from ``view.css``.
-_LINE_HEIGHT: Final = 43
-_AXIS_HEIGHT: Final = 40
 
 
 class Line(NamedTuple):
@@ -63,9 +57,9 @@ class Line(NamedTuple):
     """
 
     name: str
-    style: str
+    colour: str
     values: Numbers
-    text: Callable[[float | None], str]
+    unit: str
     is_lower_bound: bool = False
 
     @property
@@ -87,9 +81,8 @@ class Line(NamedTuple):
         return f"last {self.last}, max {largest}"
 
     def _text_of(self, value: float) -> str:
-        if np.isnan(value):
-            return self.text(None)
-        return "≥" * self.is_lower_bound + self.text(float(value))
+        is_bound = self.is_lower_bound and not np.isnan(value)
+        return "≥" * is_bound + Formatter().value(float(value), self.unit)
 
 
 class LiveFigure:
@@ -129,7 +122,7 @@ class LiveFigure:
 
     def html(self) -> str:
         """Return the figure for a notebook."""
-        return _html(self._sim.name, self.lines(), self._windows)
+        return graphic_of(_chart(self._sim.name, self.lines(), self._windows)).output()
 
     def text(self) -> str:
         """Return the figure for a terminal of 80 columns."""
@@ -156,7 +149,7 @@ class LiveFigure:
         throughput = requests.completed[:count] / seconds
         return [
             *_lines(throughput, error_rate, p99, are_lower_bounds=bool(requests.in_flight.any())),
-            Line("requests in flight", "wait", backlog.clip(0), number_text),
+            Line("requests in flight", ORANGE, backlog.clip(0), NUMBER),
         ]
 
     def _of_messages(self, seconds: Numbers) -> list[Line]:
@@ -164,8 +157,8 @@ class LiveFigure:
         sent = self._counts[_SENT][:count]
         dropped = self._counts[_DROPPED][:count]
         return [
-            Line("messages per second", "busy", sent / seconds, number_text),
-            Line("dropped per second", "bad", dropped / seconds, number_text),
+            Line("messages per second", BLUE, sent / seconds, NUMBER),
+            Line("dropped per second", RED, dropped / seconds, NUMBER),
         ]
 
     def _read(self) -> None:
@@ -201,7 +194,7 @@ class RecentRequests:
 
     def html(self) -> str:
         """Return the figure for a notebook."""
-        return _html(self._name, self.lines, self._windows)
+        return graphic_of(_chart(self._name, self.lines, self._windows)).output()
 
     def text(self) -> str:
         """Return the figure for a terminal of 80 columns."""
@@ -216,24 +209,21 @@ def _lines(
     throughput: Numbers, error_rate: Numbers, p99: Numbers, *, are_lower_bounds: bool = False
 ) -> list[Line]:
     return [
-        Line("successes per second", "ok", throughput, number_text),
-        Line("failed requests", "bad", error_rate, share_text, are_lower_bounds),
-        Line("p99 of successes", "busy", p99, duration_text, are_lower_bounds),
+        Line("successes per second", GREEN, throughput, NUMBER),
+        Line("failed requests", RED, error_rate, SHARE, are_lower_bounds),
+        Line("p99 of successes", BLUE, p99, SECONDS, are_lower_bounds),
     ]
 
 
-def _html(name: str, lines: list[Line], windows: Windows) -> str:
-    rows = ""
+def _chart(name: str, lines: list[Line], windows: Windows) -> Chart:
+    panels = []
     for line in lines:
-        shape = stretched(area(line.shares, line.style, _LEVELS), windows.count)
-        rows += (
-            f"<span>{line.name}</span>"
-            f'<div class="panel" style="height:40px">{shape}</div>'
-            f"<small>{line.figures}</small>"
-        )
-    body = f'<div class="lanes">{rows}<span></span>{windows.axis()}</div>'
-    height = _LINE_HEIGHT * len(lines) + _AXIS_HEIGHT
-    return View(f"Requests of {name}", body, height).output()
+        edges = windows.edges[: len(line.values) + 1]
+        curve = Curve("", edges[:-1], line.values, kind="steps", ends=edges[1:], colour=line.colour)
+        panels.append(Panel(f"{line.name}: {line.figures}", line.unit, [curve]))
+    rows = [Row("", panels[first : first + 2]) for first in range(0, len(panels), 2)]
+    write, period = Formatter(windows.clock), (windows.edges[0], windows.edges[-1])
+    return grid(f"Requests of {name}", time_of(write, period), period, rows, write)
 
 
 def _text(lines: list[Line], windows: Windows) -> str:

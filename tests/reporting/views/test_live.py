@@ -10,7 +10,7 @@ from foundation_lab import Backend, Simulation, request
 from foundation_lab.reporting.views.live import Line, LiveFigure
 from foundation_lab.telemetry.events import coordination
 from tests.reporting.pages import Page
-from tests.reporting.views.reading import heights, of_class, text_of
+from tests.reporting.views.reading import text_of
 
 
 def send(sim, start, seconds, error_rate=0):
@@ -62,19 +62,11 @@ def test_window_counts_from_its_middle_on(figure):
     assert figure.lines()[0].values.tolist() == [1, 0, 1]
 
 
-def test_picture_draws_each_line_relative_to_its_peak(figure):
+def test_picture_has_the_figures_of_each_line(figure):
     source = Page(figure.html()).elements[1][1]["src"]
-    picture = ET.fromstring(b64decode(source.partition(",")[2]))
-    paths = picture.findall(".//{*}path")
-    assert [(each.get("class"), heights(each)) for each in paths] == [
-        ("ok", [50, 0, 100]),
-        ("bad", [100, 0, 0]),
-        ("busy", [100, 0, 60]),
-        ("wait", [50, 100, 100]),
-    ]
-    assert of_class(picture, "panel")[0][0].get("viewBox") == "0 0 120 100"
-    assert "last ≥595 ms, max ≥1 s" in text_of(picture)
-    assert picture.get("height") == str(4 * 43 + 40)
+    picture = text_of(ET.fromstring(b64decode(source.partition(",")[2])))
+    assert "last ≥595 ms, max ≥1 s" in picture
+    assert all(line.name in picture and line.figures in picture for line in figure.lines())
 
 
 def test_text_has_a_block_for_the_peak_of_every_four_windows(figure):
@@ -87,7 +79,7 @@ def test_text_has_a_block_for_the_peak_of_every_four_windows(figure):
 
 
 def test_line_of_zeros_has_no_height():
-    assert Line("a", "ok", np.array([0, np.nan]), str).shares.tolist() == [0, 0]
+    assert Line("a", "ok", np.array([0, np.nan]), "").shares.tolist() == [0, 0]
 
 
 @pytest.mark.parametrize("with_requests", [False, True])

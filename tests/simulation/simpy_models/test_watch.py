@@ -257,7 +257,7 @@ def test_list_that_is_assigned_in_a_running_simulation_has_no_level():
     with pytest.warns(NotRecorded, match=r"rack are unknown: .* store\.items\[:\] = "):
         run = restocked(Simulation)
     assert (usage(run, "rack")["mean_level"], usage(run, "rack")["requests"]) == (None, 0)
-    assert 'class="busy"' not in resources_of(run, summarise(run)).body
+    assert not any(level > 0 for level in resources_of(run).marks[0].y)
 
 
 def test_monitor_of_the_model_sees_each_step_beside_an_assigned_list():
