@@ -14,6 +14,8 @@ from foundation_lab.analytics.traces.legs import Leg, Trace
 from foundation_lab.charts.drawing.texts import call_name
 from foundation_lab.recording.backoffs import backoffs_within
 from foundation_lab.recording.call_roles import ends_of_waits, kinds_with_role
+from foundation_lab.recording.calls import requests_among
+from foundation_lab.recording.excerpt import excerpt
 from foundation_lab.recording.storage.row_numbers import NO_ROW
 from foundation_lab.recording.traces.attributes import attribute_texts, shown_calls, with_routes
 from foundation_lab.recording.traces.call_table import served_calls
@@ -110,6 +112,22 @@ def examples(recording: Recording, requests: pl.DataFrame) -> list[Example]:
         own_causes = causes.get(request["sequence"], [])
         found.append(Example(request, tree, path, own_causes))
     return found
+
+
+def examples_of(
+    recording: Recording, requests: pl.DataFrame, *, is_large: bool = False
+) -> list[Example | None]:
+    """Return `examples` in the order given. Of a large recording, only their events are read."""
+    key = ["sequence"]
+    rows = requests
+    if is_large:
+        key = ["correlation_id", "time"]  # an excerpt numbers its events anew
+        recording = excerpt(
+            recording, requests["correlation_id"].drop_nulls(), requests["sequence"]
+        )
+        rows = requests_among(recording.calls)
+    found = {tuple(each.request[name] for name in key): each for each in examples(recording, rows)}
+    return [found.get(row) for row in requests.select(key).iter_rows()]
 
 
 def _leg(call: Row, critical: list[tuple[float, float]]) -> Leg:

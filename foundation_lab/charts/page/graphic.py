@@ -57,7 +57,8 @@ class Graphic:
             f'{_SVG}{size} viewBox="0 0 {PICTURE_WIDTH} {height}">'
             f"<foreignObject {size}>"
             '<div xmlns="http://www.w3.org/1999/xhtml" class="fl picture">'
-            f"<style>{style_of(self.scripts)}</style>{body}</div>"
+            # Nested rules have `&`. The script reads this as HTML, which would keep an `&amp;`.
+            f"<style>/*<![CDATA[*/{style_of(self.scripts)}/*]]>*/</style>{body}</div>"
             "</foreignObject></svg>"
         )
 

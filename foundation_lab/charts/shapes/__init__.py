@@ -11,4 +11,6 @@ shortens names, and adds a note if it leaves something out.
 - `bars`: lengths in named rows, and histograms.
 - `heat_map`: counts over time, and tables of coloured cells.
 - `graph`: boxes and arrows.
+- `waterfall`: nested spans of time, such as the calls of a request.
+- `sequence`: messages between lifelines.
 """

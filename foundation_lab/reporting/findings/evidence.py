@@ -245,17 +245,18 @@ class Evidence:
 
     @cached_property
     def examples(self) -> list[Example]:
-        """Slow and failed requests with their calls, the slowest first."""
-        from foundation_lab.analytics.traces.requests import examples
-        from foundation_lab.reporting.views.examples import EXAMPLES, chosen, windows_of
+        """The slowest request with its calls, then the slowest in an import's worst period."""
+        from foundation_lab.analytics.traces.requests import examples_of
 
-        if self.requests.is_empty():
+        duration = pl.col("duration").fill_null(0)
+        is_slowest = pl.int_range(pl.len()) == duration.arg_max()
+        rows = self.requests.filter(is_slowest)
+        if self.is_searched and (found := self.search.found).start is not None:
+            under_way = pl.col("time") >= found.start, pl.col("time") - duration <= found.end
+            rows = rows.vstack(self.requests.filter(under_way).filter(is_slowest))
+        if rows.is_empty():
             return []
-        rows = chosen(self.requests, windows_of(self.recording), EXAMPLES)
-        if self.weight == 1:
-            return examples(self.recording, rows)
-        own = excerpt(self.recording, rows["correlation_id"].drop_nulls(), rows["sequence"])
-        return examples(own, chosen(analytics.requests(own.calls), windows_of(own), EXAMPLES))
+        return list(filter(None, examples_of(self.recording, rows, is_large=self.weight > 1)))
 
 
 def within_memory(recording: Recording) -> Recording:

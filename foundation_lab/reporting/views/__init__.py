@@ -4,18 +4,14 @@ In JupyterLab, views and charts follow its theme, while reports follow the syste
 editors and untrusted notebooks, interactive charts ignore the editor's theme. VS Code needs its
 Jupyter extension, and Colab loads plotly.js over the network.
 
-Python renders HTML and SVG from a summary whose size is independent of the number of events. A
-single script, ``templates/view.js``, adds the slider, selection and theming. Reports are built from
-the same fragments. Start with `view`.
+Python renders HTML and SVG from a summary whose size is independent of the number of events, and
+each view has a script in `charts/page/assets`. Reports are built from the same fragments.
 
 - `services`: the playback view, with data from `activity`.
 - `latencies`: the latency explorer, built from `filters`, `examples` and `listing`.
-- `inline`: a chart in a report, with zoom and tooltips.
 - `live`: a running simulation, with data from `live_requests`.
 - `incidents`: the incident timeline.
 - `resources`: the queues of a SimPy model.
-
-Axes, areas and legends come from `charts.svg`.
 """
 
 from foundation_lab.documents.view import View

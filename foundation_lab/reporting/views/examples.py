@@ -45,11 +45,6 @@ def starts_of(requests: pl.DataFrame) -> Numbers:
     return starts.to_numpy().round(DECIMALS)
 
 
-def chosen(requests: pl.DataFrame, windows: Windows, most: int) -> pl.DataFrame:
-    """Return the slowest requests, the slowest of each window, and failures of each kind."""
-    return requests[Ranking(requests, windows).of_all()[:most]]
-
-
 class Ranking:
     """Ranks requests by how much they deserve a place. Results are row numbers, the best first."""
 

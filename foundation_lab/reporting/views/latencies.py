@@ -15,6 +15,7 @@ import polars as pl
 from foundation_lab import analytics
 from foundation_lab.analytics.calls.recordings import Calls, as_recording
 from foundation_lab.analytics.streams.ledger import items_of
+from foundation_lab.analytics.traces.requests import examples_of
 from foundation_lab.charts.drawing.scales import Numbers, Scale, Tick
 from foundation_lab.charts.page.graphic import MESSAGE_HEIGHT, output_bytes
 from foundation_lab.charts.svg.elements import safe, stretched
@@ -38,7 +39,7 @@ from foundation_lab.reporting.views.examples import (
 )
 from foundation_lab.reporting.views.filters import Filter, Filters, filters_of
 from foundation_lab.reporting.views.incidents import timeline
-from foundation_lab.reporting.views.listing import Listing, examples_of, listing
+from foundation_lab.reporting.views.listing import Listing, listing
 from foundation_lab.units.formatting import duration_text, share_text
 
 _ROOM: Final = 345_000

@@ -14,16 +14,14 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 import msgspec
 import polars as pl
 
-from foundation_lab.analytics.calls.call_trees import requests as requests_of
 from foundation_lab.analytics.traces.legs import rows_of
-from foundation_lab.analytics.traces.requests import Example, examples
+from foundation_lab.analytics.traces.requests import Example
 from foundation_lab.analytics.traces.waterfall import TimeAxis, chart_of
 from foundation_lab.charts.drawing.scales import Scale
 from foundation_lab.charts.drawing.texts import shortened
 from foundation_lab.charts.page.graphic import output_bytes
 from foundation_lab.charts.svg.elements import safe
 from foundation_lab.charts.svg.page import picture
-from foundation_lab.recording.excerpt import excerpt
 from foundation_lab.recording.texts.redaction import shown_errors
 from foundation_lab.reporting.views.examples import SHOWN, starts_of, windows_of
 from foundation_lab.telemetry.event import event_text
@@ -104,22 +102,6 @@ class _Waterfall(NamedTuple):
     causes: list[tuple[str, str]]
     axis: tuple[int | str, ...]
     is_outlasted: bool
-
-
-def examples_of(
-    recording: Recording, requests: pl.DataFrame, *, is_large: bool = False
-) -> list[Example | None]:
-    """Return each request with its calls. Of a large recording, only their events are read."""
-    key = ["sequence"]
-    rows = requests
-    if is_large:
-        key = ["correlation_id", "time"]  # an excerpt numbers its events anew
-        recording = excerpt(
-            recording, requests["correlation_id"].drop_nulls(), requests["sequence"]
-        )
-        rows = requests_of(recording.calls)
-    found = {tuple(each.request[name] for name in key): each for each in examples(recording, rows)}
-    return [found.get(row) for row in requests.select(key).iter_rows()]
 
 
 def listing(

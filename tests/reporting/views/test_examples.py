@@ -17,7 +17,7 @@ from foundation_lab.analytics.traces.requests import (
 )
 from foundation_lab.charts.svg.time_axis import Windows
 from foundation_lab.recording.call_roles import kinds_with_role
-from foundation_lab.reporting.views.examples import chosen
+from foundation_lab.reporting.views.examples import Ranking
 from foundation_lab.units.clock import Clock
 from tests.learning.random_systems import imported
 from tests.reporting.views.recordings import burst, call
@@ -28,8 +28,8 @@ def picked(rows, most):
     frame = pl.DataFrame(rows, schema=["time", "duration", "error"], orient="row")
     frame = frame.with_columns(pl.col("time") + pl.col("duration").fill_null(0))
     outcome = pl.when(pl.col("error") == "").then(pl.lit("ok")).otherwise(pl.lit("error"))
-    found = chosen(frame.with_columns(outcome=outcome), Windows((0, 9), Clock(), 9), most)
-    return found["duration"].to_list()
+    ranking = Ranking(frame.with_columns(outcome=outcome), Windows((0, 9), Clock(), 9))
+    return frame["duration"][ranking.of_all()[:most]].to_list()
 
 
 @pytest.mark.parametrize("most", [3, 9, 13, 16, 99])

@@ -87,4 +87,4 @@ def test_report_of_an_import_leads_the_reader_to_its_incident(monkeypatch):
     assert [(each["suspect"], each["period"]) for each in asked] == [("db", outage)]
     assert page.select("section")[1:3] == [page.find(id="overview"), page.find(id="timeline")]
     assert page.select_one("#explore .bar").text.startswith("Select")
-    assert page.select_one("#explore input.filter")["type"] == "hidden"
+    assert page.select_one("#explore input.filter") is None

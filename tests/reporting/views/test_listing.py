@@ -4,8 +4,9 @@ import polars as pl
 import pytest
 
 from foundation_lab import analytics, formats
+from foundation_lab.analytics.traces.requests import examples_of
 from foundation_lab.charts.page.graphic import output_bytes
-from foundation_lab.reporting.views.listing import examples_of, listing
+from foundation_lab.reporting.views.listing import listing
 from tests.reporting.worlds import incident
 
 

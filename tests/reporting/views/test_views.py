@@ -14,7 +14,7 @@ from foundation_lab.analytics.traces.requests import examples
 from foundation_lab.charts.svg.time_axis import Windows
 from foundation_lab.reporting import views
 from foundation_lab.reporting.views.activity import activity
-from foundation_lab.reporting.views.examples import chosen, windows_of
+from foundation_lab.reporting.views.examples import Ranking, windows_of
 from foundation_lab.reporting.views.services import BOX, arrange
 from foundation_lab.units.clock import Clock
 from tests.reporting.pages import ATTACK, Page, render
@@ -107,7 +107,7 @@ def test_examples_include_the_slowest_request_of_each_window():
     requests, windows = analytics.requests(incident().calls), windows_of(incident())
     longest = [
         rows.select("duration", window=windows.of(rows["start"])).group_by("window").max().rows()
-        for rows in (requests, chosen(requests, windows, 100))
+        for rows in (requests, requests[Ranking(requests, windows).of_all()[:100]])
     ]
     assert sorted(longest[0]) == sorted(longest[1])
 
