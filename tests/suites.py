@@ -20,7 +20,6 @@ SUITES = {
         "tests/faults",
         "tests/services",
         "tests/simulation",
-        "tests/summary",
         "tests/telemetry",
         "tests/test_first_use.py",
         "tests/test_readme.py",

@@ -114,7 +114,7 @@ def _contents(blocks: Sequence[Block], heading: str) -> Iterator[tuple[str, str 
         match block:
             case Section():
                 yield from _contents(block.blocks, block.title or heading)
-            case Table() if len(block):
+            case Table(has_sheet=True) if len(block):
                 yield heading, block
             case Paragraph():
                 yield heading, plain(plain_text.labelled(block))

@@ -69,6 +69,7 @@ class Table:
         selection: How the excerpt was chosen, such as ``the slowest``, unless it is the first rows.
         is_grouped: Whether consecutive rows with the same first value are displayed as a group.
         is_displayed: If false, only a workbook has the table.
+        has_sheet: If false, a workbook omits it, because another table has its numbers.
         can_turn: Whether its rows may be displayed as columns, if that fits better.
 
     >>> table = Table.of({"stream": TEXT, "p99": "s"}, [("web", 0.095), ("jobs", None)])
@@ -87,6 +88,7 @@ class Table:
     selection: str = ""
     is_grouped: bool = False
     is_displayed: bool = True
+    has_sheet: bool = True
     can_turn: bool = False
 
     @classmethod

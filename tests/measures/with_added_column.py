@@ -18,7 +18,7 @@ def get_code(loader, name, original=SourceFileLoader.get_code):
 def outputs(folder):
     import foundation_lab as fl
     from foundation_lab import lab
-    from foundation_lab.analytics.run_tables.streams import streams_table
+    from foundation_lab.analytics.run_tables.catalogue import table_named
     from foundation_lab.reporting import summarise
 
     def model(seed=1, seconds=0.25):
@@ -40,7 +40,7 @@ def outputs(folder):
             run.periods["fastest"][0],
             summarise(run.with_objectives(at_most={"web.fastest": "1s"})).objectives[0].observed,
         ],
-        "terminal": [column.name for column in streams_table(run).columns],
+        "terminal": [column.name for column in table_named(run, "streams").columns],
         "impact": str(lab.impact(run)),
         "compare": str(lab.compare(run, lab.replay(run, overrides={"seconds": 0.5}))),
         "page": lab.report(run, f"{folder}/run.html").read_text(encoding="utf-8"),

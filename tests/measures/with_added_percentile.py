@@ -34,7 +34,7 @@ def outputs(folder):
     import polars as pl
 
     from foundation_lab import formats, lab
-    from foundation_lab.analytics.run_tables.streams import streams_table
+    from foundation_lab.analytics.run_tables.catalogue import table_named
     from foundation_lab.units.formatting import duration_text
 
     loads = {}
@@ -66,7 +66,7 @@ def outputs(folder):
             log.with_columns(time=time + incident, duration=incident)
         ).headline,
         "cell": cell,
-        "terminal": [column.name for column in streams_table(run).columns],
+        "terminal": [column.name for column in table_named(run, "streams").columns],
         "page": page,
         "true value": duration_text(
             np.quantile(run.requests.filter(outcome="ok")["duration"], 0.999)

@@ -117,7 +117,7 @@ def test_long_table_is_truncated_to_the_size_of_a_sheet(
     recording: Recording, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     pytest.importorskip("xlsxwriter")
-    monkeypatch.setattr("foundation_lab.reporting.workbook.SHEET_ROWS", 2)
+    monkeypatch.setattr("foundation_lab.documents.excel.SHEET_ROWS", 2)
     with pytest.warns(UserWarning, match="truncated"):
         folder = export(recording, tmp_path / "out", "xlsx")
     with zipfile.ZipFile(folder / "summary.xlsx") as book:

@@ -9,13 +9,11 @@ import simpy
 
 import foundation_lab as fl
 from foundation_lab import formats, lab
-from foundation_lab.analytics.run_tables.streams import streams_table
-from foundation_lab.reporting import summarise
 from foundation_lab.reporting.findings.evidence import Evidence
 from foundation_lab.reporting.findings.opening import reasons
-from foundation_lab.reporting.tables import chosen_tables
 from foundation_lab.telemetry import emit
 from tests.analytics import kinds
+from tests.analytics.run_tables.reading import columns_of
 from tests.reporting.pages import read_table, render
 
 
@@ -112,9 +110,9 @@ def test_overview_includes_the_drained_work_of_each_client():
 def test_client_and_terminal_tables_agree_with_percentiles(name):
     run, columns = RUNS[name](), ["throughput", "p50", "p95", "p99"]
     expected = lab.percentiles(run).frame
-    (clients,) = chosen_tables(summarise(run), lambda name: name == "clients")
-    for table in (clients, streams_table(run)):
-        places = [[column.name for column in table.columns].index(name) for name in columns]
-        shown = {row[0]: [row[place] for place in places] for row in table.rows}
+    for table in ("clients", "streams"):
+        own = columns_of(run, table)
+        streams = next(iter(own.values()))
+        shown = {stream: [own[each][row] for each in columns] for row, stream in enumerate(streams)}
         for stream, *values in expected.select("stream", *columns).rows():
             assert shown[stream] == pytest.approx(values)

@@ -21,7 +21,7 @@ NOT_READ = (
     *("Event loops", "Fallbacks", "Hedges", "Limited resources", "Load balancers"),
     *("Load shedding", "Rate limiters", "Supervisors", "Timeouts"),
 )
-"""These folded tables each sum up the events of one kind of service; see tests/summary."""
+"""These folded tables each sum up the events of one kind of service; see test_catalogue.py."""
 
 
 def untruths_of_cell(cell: str, scene: Scene) -> list[str]:

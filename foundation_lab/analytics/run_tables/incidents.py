@@ -9,6 +9,7 @@ from typing import ClassVar
 import msgspec
 import polars as pl
 
+from foundation_lab.analytics.alert_causes import alert_causes
 from foundation_lab.analytics.description import Description, Seconds, Time
 from foundation_lab.analytics.run_tables.measures import FAMILIES, tally_of
 from foundation_lab.recording.fault_spans import fault_spans
@@ -287,8 +288,6 @@ def alerts(recording: Recording) -> tuple[Alert, ...]:
     """Return all alerts that fired, in order."""
     if events.alert.Firing.event_name not in recording.counts:
         return ()
-    from foundation_lab.alerting import alert_causes  # noqa: PLC0415  (slow to load)
-
     spans = alert_spans(recording).sort("start", maintain_order=True)
     notifications = _by_alert(recording)
     pending = recording.frame(events.alert.Pending, ["rule", "alert_id", "key", "time"]).rename(

@@ -118,7 +118,7 @@ def fault_table(rows: Sequence[FaultRow], write: Formatter) -> Table:
         changes = [_change(row, name) for row in rows]
         columns.append(Column(name, changes, UNITS[name], column_label(name)))
     columns.append(Column("recovered_at", list(map(wording.recovery, rows)), TIME, "recovered at"))
-    return Table(columns, write, name="changes", is_grouped=True)
+    return Table(columns, write, is_grouped=True, has_sheet=False)
 
 
 def fault_frame(rows: Sequence[FaultRow]) -> pl.DataFrame:

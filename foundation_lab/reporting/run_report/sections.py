@@ -46,7 +46,7 @@ _SECTIONS: Final = (
     Entry(analyses.without_news, is_in_appendix=True),
     Entry(verdicts.notes, is_in_appendix=True),
     Entry(tables.named(MAIN_TABLES[1:]), is_in_appendix=True),
-    Entry(tables.named(["error_budget"]), Medium.WORKBOOK),
+    Entry(tables.of_faults, Medium.WORKBOOK),
     # The tables of components would swamp a pull request.
     Entry(tables.named(COMPONENT_TABLES), Medium.PAGE | Medium.WORKBOOK, is_in_appendix=True),
     Entry(figures.services, Medium.PAGE, is_in_appendix=True),

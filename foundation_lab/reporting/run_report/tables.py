@@ -5,9 +5,11 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
+from foundation_lab.analytics.objectives.run_verdicts import budget_table
 from foundation_lab.analytics.run_tables import catalogue, incidents
 from foundation_lab.analytics.run_tables.services.kinds import SERVICE_KINDS
 from foundation_lab.documents.blocks import Paragraph, Role, Section
+from foundation_lab.experiments.impact.table import fault_sheet
 from foundation_lab.measures.metrics import KEY_PERCENTILES, METRICS
 from foundation_lab.prose import code
 from foundation_lab.units.values import Formatter
@@ -56,6 +58,13 @@ def named(names: Sequence[str]) -> Callable[[Request], Iterator[Section]]:
             yield Section(catalogue.title_of(request.run, name), [table], anchor=table.name)
 
     return content
+
+
+def of_faults(request: Request) -> Iterator[Table]:
+    """Yield the numbers behind the fault table, and each fault's share of the error budgets."""
+    faults = request.evidence.faults
+    yield fault_sheet(request.run, faults.rows if faults.impact is None else faults.impact._rows)
+    yield budget_table(request.run, faults.splits)
 
 
 def in_cell(request: Request) -> Iterator[Block]:

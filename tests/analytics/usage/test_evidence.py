@@ -181,7 +181,7 @@ def test_starved_resource_has_only_the_longest_queue():
     usage = analytics.resource_usage(plant.runs[0])
     assert usage["waits_for", "is_bottleneck"].rows() == [("tank", False), (None, False)]
     assert "longest queue is at pump" in usage._repr_html_()
-    text, _ = finding(summarise(plant.runs[0]))
+    text, _ = finding(plant.runs[0])
     assert "longest queue is at pump" in text
     assert "tank" in text
 
@@ -229,7 +229,7 @@ def test_borrowed_amount_is_the_bottleneck_unless_its_holders_are_blocked(
         plant.jobs(1, job)
     assert plant.found.resource == expected
     assert plant.found.waits_for == ({"memory": "cpu"} if expected == "cpu" else {})
-    assert f"the bottleneck is {expected}" in finding(summarise(plant.runs[0]))[0]
+    assert f"the bottleneck is {expected}" in finding(plant.runs[0])[0]
 
 
 def test_store_whose_places_are_borrowed_can_be_the_bottleneck():
@@ -396,7 +396,7 @@ def test_rate_limiter_that_is_the_bottleneck_has_a_row_on_request(use, until, fi
     columns = "requests", "mean_queue", "mean_wait", "rejected", "withdrawn", "still_waiting"
     assert usage[columns].row(1) == pytest.approx(figures)
     assert usage["capacity", "utilisation", "mean_level"].row(1) == (None, None, None)
-    assert among_services(summarise(run)).startswith("limiter (a rate limiter)")
+    assert among_services(run).startswith("limiter (a rate limiter)")
     assert [row["resource"] for row in Usage.of(run).rows] == ["db"]  # the metrics of sweeps
 
 

@@ -9,8 +9,7 @@ from foundation_lab.alerting import AlertRule, RecordingRule, RuleGroup, Thresho
 from foundation_lab.analytics.display import about_of
 from foundation_lab.analytics.plots.windows import finished_by
 from foundation_lab.reporting import summarise
-from foundation_lab.reporting.imported_tables import for_imports
-from foundation_lab.reporting.tables import tables
+from tests.analytics.run_tables.reading import rows_of
 
 SERVER, CONSUMER, COUNT = 2, 5, 100
 TOTAL = "request_finished_total"
@@ -55,9 +54,7 @@ def test_routes_timings_and_charts_have_only_the_requests(tmp_path, consumer):
 
 
 def test_tables_of_a_report_do_not_call_batches_requests(recording):
-    summary = summarise(recording)
-    shown = {table.name: table for table in for_imports(tables(summary), summary)}
-    (failed_batches,) = shown["errors"].rows
+    (failed_batches,) = rows_of(recording, "failures")
     assert "outermost spans" in failed_batches
 
 

@@ -3,14 +3,15 @@
 from functools import partial
 
 import pytest
-from foundation_lab.reporting.agent_sections.models import failed_calls, token_tables
 
 from foundation_lab import Crash, inject
 from foundation_lab.agents import PeerSession
 from foundation_lab.analytics.calls.agent_findings import key_figures, reasons, trouble
 from foundation_lab.analytics.calls.idle_agents import stalls
+from foundation_lab.analytics.run_tables.tokens import failed_calls
 from foundation_lab.reporting import summarise
 from foundation_lab.telemetry import events as e
+from tests.analytics.run_tables.reading import columns_of, rows_of
 from tests.recording.sessions.teams import team
 from tests.reporting.worlds import play
 
@@ -192,8 +193,8 @@ def test_only_a_rate_limit_counts_as_a_refusal():
 def test_table_of_tokens_begins_with_the_largest_user_and_has_costs_if_there_are_any():
     def table(cost):
         script = [call(tokens=1), call("bela", "rejected"), call("bela", tokens=9, cost=cost)]
-        (found,) = token_tables(play(script, until=2))
-        return [each.name for each in found.columns], found.rows
+        run = play(script, until=2)
+        return list(columns_of(run, "tokens")), rows_of(run, "tokens")
 
     assert table(0.5) == (
         [
@@ -201,16 +202,16 @@ def test_table_of_tokens_begins_with_the_largest_user_and_has_costs_if_there_are
             "model",
             "calls",
             "failed",
-            "of them HTTP 429",
+            "rate limited (429)",
             "input tokens",
             "output tokens",
             "tokens",
-            "US dollars",
+            "cost (USD)",
         ],
         (("bela", "small", 2, 1, 1, 9, 2, 11, 0.5), ("ada", "small", 1, 0, 0, 1, 1, 2, 0)),
     )
-    assert "US dollars" not in table(0.0)[0]
-    assert token_tables(play([], until=1)) == []
+    assert "cost (USD)" not in table(0.0)[0]
+    assert rows_of(play([], until=1), "tokens") == ()
 
 
 def test_an_overdue_session_is_explained_although_a_slow_protocol_has_an_older_one():

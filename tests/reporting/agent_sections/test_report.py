@@ -4,13 +4,13 @@ import re
 from html import unescape
 
 import pytest
-from foundation_lab.reporting.agent_sections.tables import for_agents
 
 from foundation_lab import Crash, Latency, Simulation, constant, inject, lab
 from foundation_lab.agents import Coordinator, MajorityVote, ModelError, ModelServer, Network
-from foundation_lab.reporting import charts, summarise, tables
+from foundation_lab.reporting import charts
 from foundation_lab.reporting.findings.evidence import Evidence
 from foundation_lab.reporting.findings.opening import answer
+from tests.analytics.run_tables.reading import columns_of, rows_of
 from tests.recording.sessions import teams
 from tests.reporting.pages import read_table, render
 
@@ -96,18 +96,16 @@ def test_without_sessions_the_answer_names_lost_messages_crashes_and_failed_mode
 
 
 def test_each_agent_has_its_part(outage):
-    summary = summarise(outage)
-    (table,) = [e for e in for_agents(tables(summary), outage, summary) if e.name == "agents"]
-    names = [column.name for column in table.columns]
-    rows = {row[0]: dict(zip(names, row, strict=True)) for row in table.rows}
-    assert [rows["coordinator"][name] for name in ("sessions led", "invited")] == [120, 0]
-    assert [rows["ada"][name] for name in ("invited", "answered in time", "down for")] == [
+    names = list(columns_of(outage, "agents"))
+    rows = {row[0]: dict(zip(names, row, strict=True)) for row in rows_of(outage, "agents")}
+    assert [rows["coordinator"][name] for name in ("sessions led", "invitations")] == [120, 0]
+    assert [rows["ada"][name] for name in ("invitations", "on-time replies", "downtime")] == [
         120,
         100,
         None,
     ]
-    assert rows["ada"]["p50 until its answer"] == pytest.approx(0.04)
-    assert rows["emil"]["down for"] == pytest.approx(100)
+    assert rows["ada"]["p50 reply time"] == pytest.approx(0.04)
+    assert rows["emil"]["downtime"] == pytest.approx(100)
 
 
 def test_the_chart_has_each_outcome_and_duration(outage):

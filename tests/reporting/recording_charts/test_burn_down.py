@@ -5,7 +5,7 @@ import pytest
 
 from foundation_lab import lab
 from foundation_lab.reporting import charts
-from tests.summary.slos.models import call_centre, shop
+from tests.analytics.objectives.models import call_centre, shop
 
 
 @pytest.fixture(scope="module")

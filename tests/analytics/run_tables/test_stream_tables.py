@@ -12,13 +12,7 @@ from foundation_lab import (
     lab,
     timestamps,
 )
-from foundation_lab.analytics.run_tables.streams import periods_table, streams_table
-from foundation_lab.reporting import summarise
-from foundation_lab.reporting.tables import chosen_tables
-
-
-def periods_of(run):
-    return periods_table(summarise(run))
+from tests.analytics.run_tables.reading import columns_of, rows_of
 
 
 def shop():
@@ -35,13 +29,12 @@ def test_one_fault_on_three_services_is_named_once():
     run = lab.run(sim, until=10)
 
     assert run.periods["fault"].to_list() == [None, "outage of a, b and c", None]
-    assert periods_of(run).rows[:2] == (
+    assert rows_of(run, "periods")[:2] == (
         ("web", "before", None, 0, 3.75, 3, 0, 0.8, 0.5, 0.5, 0.5),
         ("web", "during", "a, b and c outage", 3.75, 7.75, 4, 1, 0, None, None, None),
     )
-    assert streams_table(run).rows == (("web", 9, 4 / 9, 0.5, 0.5, 0.5, 0.5, 0),)
-    (clients,) = chosen_tables(summarise(run), lambda name: name == "clients")
-    assert clients.rows[0][clients.columns.index(("throughput", "number"))] == 0.5
+    assert rows_of(run, "streams") == (("web", 9, 4 / 9, 0.5, 0.5, 0.5, 0.5, 0),)
+    assert columns_of(run, "clients")["throughput"] == [0.5]
     assert run.frame("clients")["throughput"].item() == 0.5
 
 
@@ -50,17 +43,17 @@ def test_slow_work_counts_where_it_started_in_the_table_and_the_picture():
     inject(sim, hosts[0], SlowDown(factor=40), when=Window(start=8.75, duration=1))
     run = lab.run(sim, until=40)
 
-    assert [row[-1] for row in periods_of(run).rows] == [0.5, 20, 0.5]
+    assert [row[-1] for row in rows_of(run, "periods")] == [0.5, 20, 0.5]
     p99 = lab.overview(run).series.filter(metric="p99")
     assert p99.filter(p99["value"] > 1)["start"].to_list() == [9]
 
 
 def test_run_without_faults_is_divided_only_by_a_short_workload():
-    assert periods_of(lab.run(shop()[0], until=10)).rows == ()
+    assert rows_of(lab.run(shop()[0], until=10), "periods") == ()
     sim, hosts = shop()
     Workload(sim, "batch", timestamps([4, 5]), hosts[1].request)
 
-    rows = periods_of(lab.run(sim, until=10)).rows
+    rows = rows_of(lab.run(sim, until=10), "periods")
 
     assert [row[1:5] for row in rows if row[0] == "web"] == [
         ("before", 0, 4, 3),

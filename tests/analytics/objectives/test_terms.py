@@ -7,7 +7,7 @@ import pytest
 from foundation_lab import lab
 from foundation_lab.analytics.objectives.run_verdicts import verdict_table
 from foundation_lab.recording.objectives.directions import on_reversed_limits
-from tests.summary.slos.models import shop
+from tests.analytics.objectives.models import shop
 
 QUIET = {"seeds": 1, "until": 20.9, "workers": 0, "progress": False}
 

@@ -13,7 +13,7 @@ def test_the_bottleneck_among_services_has_its_waits_and_rejections():
     db = fl.Backend(sim, "db", service_time=2, concurrency=1, queue_limit=1)
     fl.Workload(sim, "web", fl.timestamps([0, 0, 0]), db.request)
     sim.run(until=5)
-    text = among_services(summarise(sim.recording))
+    text = among_services(sim.recording)
     assert "waited 1 s" in text
     assert "rejected 1 of 3" in text
 
@@ -21,8 +21,8 @@ def test_the_bottleneck_among_services_has_its_waits_and_rejections():
 def test_rejections_of_a_bottleneck_come_with_the_time_for_which_it_was_down():
     outage = {"kind": "outage", "service": "db", "start": 2, "duration": 1}
     changes = {"faults": [outage], "services.db.concurrency": 2}
-    summary = summarise(lab.run("first_run", until=6, overrides=changes))
-    assert "requests and was down for 1 s" in among_services(summary)
+    run = lab.run("first_run", until=6, overrides=changes)
+    assert "requests and was down for 1 s" in among_services(run)
 
 
 def test_services_are_listed_by_their_queues_and_then_by_their_utilisation():
@@ -43,7 +43,7 @@ def test_a_service_can_be_the_bottleneck_beside_a_resource_of_simpy():
         for _ in range(2):
             sim.process(db.request())
         sim.run(until=5)
-    assert "bottleneck is db" in finding(summarise(runs[0]))[0]
+    assert "bottleneck is db" in finding(runs[0])[0]
 
 
 def test_only_the_second_longest_queue_is_the_runner_up():
@@ -58,7 +58,7 @@ def test_only_the_second_longest_queue_is_the_runner_up():
         for resource in [desk] * 2 + [door] * 4 + [till] * 3:
             env.process(use(resource))
         env.run(until=5)
-    summary = summarise(runs[0])
-    assert [text[:4] for heading, text in evidence(summary) if heading == "Runner-up"] == ["till"]
-    assert f"mean queue was {(1 + 2 + 3) / 5}" in among_services(summary)
-    assert "rejected" not in among_services(summary)
+    (run,) = runs
+    assert [text[:4] for heading, text in evidence(run) if heading == "Runner-up"] == ["till"]
+    assert f"mean queue was {(1 + 2 + 3) / 5}" in among_services(run)
+    assert "rejected" not in among_services(run)

@@ -8,7 +8,7 @@ import pytest
 from foundation_lab import Simulation, Workload, constant_rate, lab
 from foundation_lab.analytics.objectives.verdicts import objectives
 from foundation_lab.reporting import summarise_aggregates
-from tests.summary.slos.models import call_centre, shop
+from tests.analytics.objectives.models import call_centre, shop
 
 TERMS = {"at_most": {"web.error_rate": "5%", "p99": "1s"}}
 ONE_RUN = {"seeds": 1, "workers": 0}

@@ -18,7 +18,9 @@ from foundation_lab import (
     telemetry,
 )
 from foundation_lab.analytics.objectives.verdicts import objectives
-from foundation_lab.reporting import cell_text, summarise, tables
+from foundation_lab.analytics.run_tables.catalogue import table_named
+from foundation_lab.reporting import summarise
+from foundation_lab.reporting.summary import for_json
 
 
 def overloaded(seed=1):
@@ -57,13 +59,14 @@ def test_a_deadline_that_the_backlog_has_passed_needs_no_bounds(run):
 
 
 def test_bounds_are_shown_in_tables_and_are_null_in_frames_and_json(run):
-    summary = summarise(run.with_objectives(at_most={"p99": 60}))
-    verdicts, clients, *_ = tables(summary)
-    p99 = clients.rows[0][clients.columns.index(("p99", "seconds"))]
-    assert cell_text(p99, "seconds") == verdicts.rows[0][1]
+    judged = run.with_objectives(at_most={"p99": 60})
+    verdicts, clients = (table_named(judged, name).layout() for name in ("objectives", "clients"))
+    assert clients.rows[0][clients.headings.index("p99")] == verdicts.rows[0][1]
     assert verdicts.rows[0][1].startswith("at least")
     assert run.frame("clients")["p99"].item() is run.periods["failed"].item() is None
-    exported = json.loads(msgspec.json.encode(summary))["requests"]
+    exported = json.loads(msgspec.json.encode(for_json(summarise(judged))))["requests"]
+    assert summarise(judged).requests.unknown > 0
+    assert "unknown_work" not in exported
     assert (exported["latency"]["p99"], exported["bounds"]["p99"][1]) == (None, None)
 
 

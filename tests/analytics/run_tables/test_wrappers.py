@@ -6,13 +6,14 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
+from foundation_lab.cli.printing.run_tables import tables_of_recording
 from foundation_lab.errors import BulkheadFull
 from foundation_lab.recording.recording import Recording
-from foundation_lab.reporting import summarise, tables
-from foundation_lab.reporting.tables import descriptions
+from foundation_lab.reporting import summarise
 from foundation_lab.services import Bulkhead, Cache, Fallback, Hedge, Timeout
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.telemetry import events as e
+from tests.analytics.run_tables.reading import names_of
 from tests.reporting.worlds import Script, play
 
 if TYPE_CHECKING:
@@ -146,7 +147,7 @@ def test_services_without_events_are_omitted() -> None:
         summary.bulkheads,
     ):
         assert nothing == ()
-    assert [table.name for table in tables(summary)] == ["services", "events"]
+    assert names_of(sim.recording) == ["services", "events"]
 
 
 @pytest.fixture(scope="module")
@@ -196,13 +197,13 @@ def test_saved_recording_gives_the_same_summary(world: Simulation, tmp_path: Pat
 
 
 def test_each_wrapper_has_a_description_and_a_table(world: Simulation) -> None:
-    summary = summarise(world.recording)
-    texts = {name: ", ".join(words) for (_, name), (_, words) in descriptions(summary).items()}
+    shown = {each.title: each.blocks[0] for each in tables_of_recording(world.recording)}
+    texts = {row[0]: row[-1] for row in shown["Services"].layout().rows}
     assert "2 hedged (66.7 %)" in texts["search"]
     assert "2 timed out (66.7 %)" in texts["limit"]
     assert "2 of them kept running" in texts["limit"]
     assert "2 answered by the fallback (66.7 %)" in texts["prices"]
     assert "at most 1 in use" in texts["narrow"]
     assert "hit ratio 33.3 %" in texts["front"]
-    names = [table.name for table in tables(summary)]
+    names = names_of(world.recording)
     assert {"hedges", "timeouts", "fallbacks", "bulkheads", "caches"} <= set(names)

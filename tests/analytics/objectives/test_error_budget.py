@@ -10,7 +10,7 @@ from foundation_lab.cli.printing import terminal
 from foundation_lab.documents.card import Card
 from foundation_lab.reporting import summarise
 from foundation_lab.reporting.findings.evidence import Evidence
-from tests.summary.slos.models import shop
+from tests.analytics.objectives.models import shop
 
 TERMS = {"at_most": {"web.error_rate": "20%"}, "at_least": {"web.success_within_0.1": "50%"}}
 

@@ -6,7 +6,7 @@ from msgspec.structs import replace
 from foundation_lab import Backend, Pause, Simulation, Window, Workload, constant_rate, inject, lab
 from foundation_lab.analytics.objectives.verdicts import objectives
 from foundation_lab.errors import InvalidFile
-from tests.summary.slos.models import observed
+from tests.analytics.objectives.models import observed
 
 PERIOD = {"start": 10, "until": 20}
 QUIET = {"seeds": 1, "until": 40, "workers": 0, "progress": False}

@@ -21,7 +21,7 @@ from foundation_lab import (
 )
 from foundation_lab.analytics.objectives.verdicts import objectives
 from foundation_lab.errors import UnknownName
-from tests.summary.slos.models import call_centre, observed, shop
+from tests.analytics.objectives.models import call_centre, observed, shop
 
 BY_HAND = {
     "error_rate": 0.1,
