@@ -4,8 +4,7 @@ from typing import Any
 import pytest
 
 from foundation_lab.cli.printing.run_tables import tables_of_recording
-from foundation_lab.documents.card import Card
-from foundation_lab.reporting import summarise
+from foundation_lab.documents import text as as_text
 from foundation_lab.scenario.build import build
 from foundation_lab.scenario.model import Scenario
 from foundation_lab.services import Backend, CircuitBreaker, Retry
@@ -15,8 +14,8 @@ from tests.verdicts.case import command
 
 def text_of(sim: Simulation) -> str:
     """Return the table of services, without wrapping its rows."""
-    sections = tables_of_recording(sim.recording, summarise(sim.recording), Card(""))
-    return "\n".join(section.table.text() for section in sections if section.title == "Services")
+    sections = tables_of_recording(sim.recording)
+    return as_text.render([section for section in sections if section.title == "Services"])
 
 
 def line_of(text: str, service: str) -> str:

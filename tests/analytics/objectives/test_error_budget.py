@@ -7,9 +7,9 @@ from foundation_lab import (
 )
 from foundation_lab.analytics.objectives.run_verdicts import verdict_table
 from foundation_lab.cli.printing import terminal
-from foundation_lab.documents.card import Card
-from foundation_lab.reporting import summarise
 from foundation_lab.reporting.findings.evidence import Evidence
+from foundation_lab.reporting.run_report.request import Medium, Request
+from foundation_lab.reporting.run_report.sections import blocks_of
 from tests.analytics.objectives.models import shop
 
 TERMS = {"at_most": {"web.error_rate": "20%"}, "at_least": {"web.success_within_0.1": "50%"}}
@@ -71,8 +71,8 @@ def test_only_a_limit_on_bad_work_has_a_budget():
 def test_the_cell_and_the_terminal_open_with_the_verdicts():
     run = run_with((120.5, 30))
     assert "118 %" in run._repr_html_().partition("</table>")[0]
-    text = terminal.render(Card("The findings."), run, summarise(run)).plain
-    assert "118 %" in text.partition("The findings.")[0]
+    text = terminal.render(run, blocks_of(Request(Evidence(run), Medium.TERMINAL))).plain
+    assert "118 %" in text.partition("caused")[0]
 
 
 @pytest.mark.parametrize(("duration", "starts"), [(30, [120.5, 40.5]), (10, [40.5, 120.5])])

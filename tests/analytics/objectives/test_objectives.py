@@ -7,6 +7,7 @@ import re
 from pathlib import Path
 
 import pytest
+from bs4 import BeautifulSoup
 
 from foundation_lab import lab
 from foundation_lab.analytics.objectives.verdicts import Verdict
@@ -80,9 +81,9 @@ def test_run_without_a_verdict_fails_and_says_why(path: Path) -> None:
 
 def test_report_names_the_most_frequent_error(path: Path) -> None:
     page = render(lab.run(path, overrides=[outages((0, 200))]))
-    assert re.search(r"<dt>Errors</dt><dd>ServiceDown at \w+ \(\d+\)", page)
+    assert re.search(r"ServiceDown at \w+ \(\d+\)", BeautifulSoup(page, "html.parser").text)
     assert read_table(page, "overview")[0]["error rate"].startswith("100 %")
-    assert "<td>request.finished</td>" in page
+    assert "foundation.request.finished" in [row["event"] for row in read_table(page, "errors")]
     assert "<td>foundation." not in page
 
 

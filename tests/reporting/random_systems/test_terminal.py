@@ -3,9 +3,9 @@
 import pytest
 
 from foundation_lab.cli.printing import run_tables, terminal
-from foundation_lab.reporting import summarise
 from foundation_lab.reporting.findings.evidence import Evidence
-from foundation_lab.reporting.findings.opening import answer
+from foundation_lab.reporting.run_report.request import Medium, Request
+from foundation_lab.reporting.run_report.sections import blocks_of
 from tests.verdicts.case import Case
 from tests.verdicts.numbers import FEW_OF_EACH_FAMILY
 from tests.verdicts.periods import assert_shows, metrics_of_periods
@@ -17,10 +17,10 @@ def test_terminal_displays_the_periods_of_the_frame(family, number, tmp_path):
     run = Case(number, tmp_path, family).faulty.recording
     if run.periods["start"].n_unique() <= 1:
         pytest.skip("no fault divides this run")
-    summary = summarise(run)
-    card = answer(Evidence(run)).card
-    sections = run_tables.tables_of_recording(run, summary, card)
-    (printed,) = (section.table for section in sections if "period" in section.table.headings)
+    sections = {each.title: each for each in run_tables.tables_of_recording(run)}
+    printed = sections["Streams by period"].blocks[0].layout()
     assert_shows([printed.headings, *printed.rows[:20]], metrics_of_periods(run)[:20])
-    lines = terminal.render(card, run, summary).plain.splitlines()
+    lines = terminal.render(
+        run, blocks_of(Request(Evidence(run), Medium.TERMINAL))
+    ).plain.splitlines()
     assert [line for line in lines if len(line) > 100 or line.endswith(" ")] == []
