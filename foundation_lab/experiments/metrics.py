@@ -29,6 +29,7 @@ from foundation_lab.analytics.streams.significance import (
 )
 from foundation_lab.errors import UnknownName, nearest
 from foundation_lab.experiments import journeys
+from foundation_lab.experiments.ceilings import ceiling_of
 from foundation_lab.experiments.outcome import BUILT_IN, LATENCY, RESULT, Figure, Outcome
 from foundation_lab.experiments.requested import REQUESTED
 from foundation_lab.experiments.resources import OF_SERVICES, is_further
@@ -254,8 +255,15 @@ class Metric(NamedTuple):
         """Return its estimate from several runs of one setting.
 
         If work of unknown outcome gives it bounds, there is no estimate, and the interval spans
-        those of the lower and the upper bound.
+        those of the lower and the upper bound. The interval of a latency ends at its timeout.
         """
+        found = self._estimate(outcomes, confidence)
+        if not self.is_latency or self.stream is None or found.estimate is None or not found.high:
+            return found
+        ceiling = max(ceiling_of(outcomes, self.stream), found.estimate)
+        return found._replace(high=min(found.high, ceiling))
+
+    def _estimate(self, outcomes: Sequence[Outcome], confidence: float) -> Interval:
         if self.kind == "percentile" and len(outcomes) > 1 and not self._has_bounds(outcomes):
             samples = [run.samples[self.source] for run in outcomes if self.source in run.samples]
             return reported_percentile(samples, self.q, confidence)

@@ -13,6 +13,7 @@ from foundation_lab.analytics.explore.source import Source
 from foundation_lab.analytics.explore.survey import Survey, Variant
 from foundation_lab.analytics.explore.windows import TooManyWindows
 from foundation_lab.experiments.cautions.sample_size import on_clustered_tails
+from foundation_lab.experiments.ceilings import ceiling_of
 from foundation_lab.experiments.reruns import Run, repeat
 from foundation_lab.measures.study import Replicate
 from foundation_lab.prose import code, printable_note
@@ -96,7 +97,10 @@ def _rerun(results: Results, query: Query, examine: _Examiner) -> Survey[_Examin
                 advisories=tuple(text for run in runs for text in run.scope.advisories),
             )
             phrase = name and f"with {code(name)}"
-            variants.append(Variant(index, name, phrase, scope, runs, list(by_seed)))
+            outcomes = results.runs[index].finished
+            clients = () if query.by else results.clients  # a group may have a client's name
+            ceilings = {client: ceiling_of(outcomes, client) for client in clients}
+            variants.append(Variant(index, name, phrase, scope, runs, list(by_seed), ceilings))
     cautions = list(repeats.cautions)
     if query.has_intervals:
         # The table has an interval for the tail of each selected stream.

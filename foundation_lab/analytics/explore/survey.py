@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime, timedelta
 from functools import cached_property
 from typing import TYPE_CHECKING, Any, Final, Generic, NamedTuple, TypeVar
@@ -51,6 +51,7 @@ class Variant(Generic[Summary]):
         scope: The scope of the first replication.
         replicates: The summary for each seed.
         seeds: For a sweep, those seeds.
+        ceilings: For a sweep, the latency that a timeout allows each client.
     """
 
     index: int
@@ -59,6 +60,7 @@ class Variant(Generic[Summary]):
     scope: Scope
     replicates: Sequence[Summary]
     seeds: Sequence[int] = ()
+    ceilings: Mapping[str, float] = field(default_factory=dict)
 
     @cached_property
     def unfinished(self) -> dict[Label, Unfinished]:

@@ -12,6 +12,7 @@ from foundation_lab.measures.metrics import ADDED, UNITS, percentile
 from foundation_lab.measures.open_figures import with_numbers
 from foundation_lab.recording.aggregates.sketch import Sample
 from foundation_lab.recording.aggregates.tail_interval import reported_percentile
+from foundation_lab.recording.work.kinds import LATENCY, REQUESTS
 from foundation_lab.units.values import COUNT, PER_SECOND, SECONDS, SHARE, OpenFigure
 
 if TYPE_CHECKING:
@@ -65,7 +66,10 @@ def rows_of(
         if len(variant.replicates) > 1 and not isinstance(values[tail], OpenFigure):
             seeds = _samples(figures.tally.latencies.rows[place], len(variant.replicates))
             found = reported_percentile(seeds, max(survey.query.quantiles), _CONFIDENCE)
-            values |= {f"{tail}_low": found.low, f"{tail}_high": found.high}
+            high = found.high
+            if high is not None and (label.noun, label.quantity) == (REQUESTS.noun, LATENCY):
+                high = min(high, variant.ceilings.get(label.name, high))
+            values |= {f"{tail}_low": found.low, f"{tail}_high": high}
         rows.append(Row(variant, label, values, label.unit))
     return rows
 
