@@ -54,7 +54,7 @@ def test_setting_is_better_than_the_lower_bound_of_another(results):
     assert results.summary("success")["difference"].to_list() == [None, None]
     assert results.best("p99").settings == [{SLOTS: 20}]
     assert "at least" in str(results)
-    assert "at least" in results.view().page()
+    assert "at least" in str(results.view())
     assert results.plot("p99").data
 
 

@@ -170,4 +170,4 @@ def test_an_interrupted_search_has_a_caution():
 
     found = find(model, "n", range(9), "value", at_most=5.2)
     assert found.results.interrupted
-    assert "The search was interrupted." in found.cautions
+    assert "The search was interrupted after 5 runs." in found.cautions

@@ -101,7 +101,7 @@ def test_list_of_metrics_stands_for_its_names():
     assert results.summary(("staff",), "rent").equals(results.summary(*names))
     assert results.summary([]).equals(results.summary())
     assert lab.plot(results, names).to_json() == results.plot(*names).to_json()
-    assert results.view(names).title == results.view(*names).title
+    assert str(results.view(names)) == str(results.view(*names))
     effects = lab.sensitivity(cost, {"hosts": (1, 4)}, ["rent"], trajectories=2, **QUIET)
     assert effects["metric"].to_list() == ["rent"]
 

@@ -177,7 +177,7 @@ def test_verdict_and_plot_lead_with_the_work_that_changed_most(keep):
     assert results.frame["success"].min() == 1
     votes = library(3, loss=0.7).recording.sessions
     assert results.frame["sessions.success"][-1] == (votes["outcome"] == "ok").mean()
-    assert results.view().opening.sentence.startswith("sessions success rate fell from 100 %")
+    assert results.view().headline.startswith("`sessions` success rate fell from 100 %")
     assert "sessions" in results.plot().layout.yaxis.title.text
 
 
@@ -229,7 +229,7 @@ def test_low_latency_before_a_standstill_is_not_better():
     results = lab.sweep(users, {"hang_from": [FOREVER, 10]}, until=40, seeds=3, workers=0)
     view = results.view()
     assert results.headline == "Work stalled in 3 of 6 runs."
-    assert "stalled at 10" in view.opening.sentence
+    assert "stalled at 10" in str(view)
     assert "better" not in str(results)
 
 

@@ -1,6 +1,9 @@
 """Results whose figures are written by hand, so that nothing has to run."""
 
+from base64 import b64decode
 from types import SimpleNamespace
+
+from bs4 import BeautifulSoup
 
 from foundation_lab.experiments.outcome import Outcome
 from foundation_lab.experiments.results import Results, Runs
@@ -37,3 +40,14 @@ def costs(*values):
     """Return results for n=1, 2, …; a setting has one cost, or a list of them."""
     lists = [each if isinstance(each, list) else [each] for each in values]
     return over_n(*([measured(cost=cost) for cost in each] for each in lists))
+
+
+def slider_panel(view):
+    """Return the sliders of a view, which a notebook receives as a picture."""
+    picture = BeautifulSoup(view._repr_html_(), "html.parser").select_one("img[alt=Sliders]")
+    return picture and BeautifulSoup(b64decode(picture["src"].partition(",")[2]), "html.parser")
+
+
+def rows_in(element):
+    """Return the texts in the body of each table within some HTML."""
+    return [[cell.text for cell in row.select("td")] for row in element.select("tbody tr")]

@@ -59,17 +59,17 @@ def test_headline(headline):
 
 def test_print_has_a_row_for_each_setting_with_the_metrics_that_differ_first():
     assert str(plans(served(), served(p99=0.1), served(p99=2))).splitlines()[2:6] == [
-        "setting  p99 latency      success rate  mean latency",
-        "plan=a   500 ms           100 %         100 ms",
-        "plan=b   100 ms (better)  100 %         100 ms",
-        "plan=c   2 s (worse)      100 %         100 ms",
+        "setting      p99 latency  success rate  mean latency",
+        "plan=a            500 ms         100 %        100 ms",
+        "plan=b   100 ms (better)         100 %        100 ms",
+        "plan=c       2 s (worse)         100 %        100 ms",
     ]
 
 
 def test_differences_without_a_column_or_the_headline_are_still_named():
     first, second = (measured(**dict.fromkeys("abcde", value), f=1) for value in (1, 2))
     results = plans(first, second, Outcome("Broken"))
-    assert results._card.table.headings == ["setting", *"abcd"]
+    assert results._card.table.layout().headings == ["setting", *"abcd"]
     assert results._card.findings == [
         "with `plan=b`, `a` rose from 1 to 2",
         "also different: `e`",
@@ -98,12 +98,12 @@ def test_trouble_is_a_failed_run_or_alternatives_that_are_only_worse(results, ex
         (costs([1, 1.01, 1], [2, 2, 2.01]), "differ significantly"),
         (over_n([served()] * 2, [served()] * 2), "the same run"),
         (costs([1, None]), "no value for `cost`"),
-        (costs(*range(25)), "first 24 settings"),
+        (costs(*range(25)), "has all settings"),
     ],
 )
 def test_footer_says_only_what_applies(results, words):
-    assert words in results._card.footer_line
-    assert words not in costs([1, 2], [2, 1])._card.footer_line
+    assert words in results.footer
+    assert words not in costs([1, 2], [2, 1]).footer
 
 
 def test_a_list_never_ends_with_one_more():

@@ -7,7 +7,7 @@ from foundation_lab.charts.drawing.marks import Line
 from foundation_lab.experiments.comparison.chart_selection import chart_of
 from foundation_lab.experiments.comparison.plot import Options
 from tests.experiments.comparison.by_hand import costs, measured, results_of, served
-from tests.reporting.views.reading import of_class, parsed, text_of
+from tests.reporting.views.reading import parsed, text_of
 
 NOISE = (-0.001, 0, 0.001, 0.002)
 
@@ -107,12 +107,12 @@ def test_a_range_of_numbers_or_an_option_for_an_axis_gives_curves(values, option
 def test_cell_begins_with_the_verdict_and_its_table_and_folds_the_others():
     results = plans(old=(0.95, 0.1, 0.5), new=(0.95, 0.1, 0.9))
     cell = parsed(results._repr_html_().replace("<br>", " "))
-    assert text_of(cell).startswith(results.view().opening.sentence.splitlines()[0])
-    assert [len(cell.findall(path)) for path in ("div//table", "details//table")] == [1, 3]
+    assert text_of(cell).startswith(results.headline.replace("`", ""))
+    assert [len(cell.findall(path)) for path in ("div//table", "details//table")] == [1, 1]
 
 
 @pytest.mark.parametrize(
-    ("more", "difference"), [(2.73e-6, "about 0"), (0.02, "+20 ms [20, 20] *")]
+    ("more", "difference"), [(2.73e-6, "about 0"), (0.02, "<b>+20 ms [20, 20] *</b>")]
 )
 def test_a_sure_difference_that_nobody_would_notice_is_no_news(more, difference):
     outcomes = [
@@ -126,9 +126,8 @@ def test_a_sure_difference_that_nobody_would_notice_is_no_news(more, difference)
 
 def test_table_of_a_page_keeps_the_metrics_that_differ_if_not_all_fit():
     outcomes = [[measured(**dict.fromkeys("abcdef", 1), g=n)] for n in (1, 2)]
-    page = parsed(results_of([{"variant": None}, {"variant": "x"}], outcomes).view().body)
-    (table,) = of_class(page, "variants")
-    assert list(map(text_of, table.findall("small"))) == ["setting", *"abcdg"]
+    view = results_of([{"variant": None}, {"variant": "x"}], outcomes).view()
+    assert view._card.table.layout().headings == ["setting", *"gabc"]
 
 
 def test_the_client_that_changed_is_named_instead_of_all_requests():
@@ -147,6 +146,4 @@ def test_the_client_that_changed_is_named_instead_of_all_requests():
         "p99 latency of orders (ms)",
     ]
     assert rows(chart, 0)["is_slow=true"] == ("worse", 800, "800 ms")
-    page = results.view()
-    assert "orders mean latency rose from 200 ms to 800 ms" in page.opening.sentence
-    assert "mean latency of orders" in page.body
+    assert "`orders` mean latency rose from 200 ms to 800 ms" in results.view().headline

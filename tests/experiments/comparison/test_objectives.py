@@ -7,9 +7,10 @@ import pytest
 
 from foundation_lab import Backend, Simulation, Workload, exponential, lab, poisson
 from foundation_lab.analytics.objectives.verdicts import Verdict
-from foundation_lab.experiments.comparison.tables import estimate_text
+from foundation_lab.experiments.comparison.cells import Value
 from foundation_lab.experiments.outcome import Outcome
 from foundation_lab.reporting.documents.sections import Sections
+from foundation_lab.units.values import Formatter
 from tests.experiments.comparison.by_hand import measured, over_n
 
 METRICS = ["storefront_customers.success_within_300ms", "db.started_within_100ms", "mean"]
@@ -56,7 +57,7 @@ def test_report_section_has_one_open_table_with_the_intervals(results):
     assert page.count("<table") == 1
     for metric in results.metrics():
         for row in results.summary(metric.name).to_dicts():
-            assert estimate_text(metric, row) in html.unescape(page)
+            assert Value.of(metric, row).text(Formatter(), "") in html.unescape(page)
     assert Sections(results).html().count("<table") == 1 + len(METRICS)
 
 

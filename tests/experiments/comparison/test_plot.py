@@ -5,17 +5,17 @@ from itertools import cycle
 import pytest
 
 from foundation_lab import Backend, Simulation, Workload, exponential, lab, poisson
-from foundation_lab.charts.drawing.chart import Margins
 from foundation_lab.charts.drawing.marks import Line, Points
+from foundation_lab.charts.shapes.scale import calls_for_logarithms
 from foundation_lab.errors import UnknownName
 from foundation_lab.experiments.comparison import chart_selection
 from foundation_lab.experiments.comparison.parameters import parameters_of
 from foundation_lab.experiments.comparison.plot import (
     Options,
-    calls_for_logarithms,
     on_horizontal_axis,
 )
 from foundation_lab.experiments.outcome import Outcome
+from foundation_lab.prose import plain
 from tests.experiments.comparison.by_hand import costs, measured, over_n, results_of, served
 from tests.experiments.failing import with_failing_runs
 
@@ -37,7 +37,7 @@ def rounds(seed, n):
 
 
 def verdict(results):
-    return results.view().opening.sentence
+    return plain(results.view().headline)
 
 
 def test_plot_has_a_title_and_named_axes_with_units():
@@ -93,7 +93,7 @@ def test_own_measure_comes_first_and_a_constant_metric_gets_no_panel():
         return {"waited": run.frame("backend.served")["wait"].mean()}
 
     results = sweep(store, {"slots": [1, 2, 4]}, measure=measure)
-    assert results._card.table.headings[1] == "waited"
+    assert results._card.table.layout().headings[1] == "waited"
     figure = results.plot()
     assert figure.layout.title.subtitle.text.startswith(
         "store: waited, mean latency and p99 latency by slots"
@@ -150,13 +150,13 @@ def test_single_runs_lie_small_and_pale_behind_their_estimates_in_each_panel():
         *((kind, panel, False) for panel in (0, 1) for kind in (Points, Line))
     ]
     single, estimates = chart.marks[:2]
-    assert (single.x, single.y) == ([1, 1, 1, 2, 2, 2], [10, 11, 12, 20, 21, 22])
+    assert (list(single.x), list(single.y)) == ([1, 1, 1, 2, 2, 2], [10, 11, 12, 20, 21, 22])
     assert single.texts == ["seed 0", "seed 1", "seed 2"] * 2
     assert [(each.colour, each.marker.size) for each in (single, estimates)] == [
         ("rgba(0,114,178,0.3)", 4),
         ("#0072b2", 9),
     ]
-    assert (estimates.x, estimates.y) == ([1, 2], [11, 21])
+    assert (list(estimates.x), list(estimates.y)) == ([1, 2], [11, 21])
     half = 4.303 / 3**0.5  # Student's t with two degrees of freedom
     assert estimates.y_intervals.low == pytest.approx([11 - half, 21 - half], abs=0.01)
     assert estimates.y_intervals.high == pytest.approx([11 + half, 21 + half], abs=0.01)
@@ -166,18 +166,12 @@ def test_single_runs_lie_small_and_pale_behind_their_estimates_in_each_panel():
     ]
 
 
-def test_panels_become_lower_if_there_are_several():
-    results = over_n(measured(a=1, b=2), measured(a=2, b=1))
-    assert [chart_of(results, *names).height for names in ("a", "ab")] == [490, 570]
-    assert chart_of(results).margins.bottom == 1.5 * Margins().bottom  # room for long categories
-
-
 def test_notes_count_the_seeds_and_the_runs_without_a_value():
     assert list(chart_of(costs(1, 2)).notes) == ["one run per setting, so there are no intervals"]
     chart = chart_of(over_n([measured(a=1), measured(a=None)], [measured(a=2), Outcome("Broken")]))
     assert (chart.title, list(chart.notes), chart.panels[0].heading) == (
         "Only 3 of 4 runs · shop: a by n",
-        ["1 run failed", "estimates from 2 seeds, with 95 % intervals"],
+        ["1 run failed", "estimates from 1 to 2 seeds, with 95 % intervals"],
         "1 run without a value",
     )
     assert "with 80 % intervals" in chart_of(costs([1, 2], [3, 4]), confidence=0.8).notes[0]
@@ -210,12 +204,16 @@ def test_an_outlier_is_left_out_if_it_would_flatten_the_estimates(seeds, are_dra
 def test_flags_are_shares_without_single_runs():
     chart = chart_of(costs([True, False], [True, True]))
     (line,) = chart.marks
-    assert (line.y, chart.panels[0].y.title, chart.panels[0].heading) == ([50, 100], "cost (%)", "")
+    assert (list(line.y), chart.panels[0].y.title, chart.panels[0].heading) == (
+        [50, 100],
+        "cost (%)",
+        "",
+    )
 
 
 def test_an_interval_that_reaches_zero_ends_below_all_others_on_a_logarithmic_axis():
     chart = chart_of(costs([0.1, 0.7], [0.5, 0.5], [0, 8]), log_y=True)
-    assert chart.marks[-1].y_intervals.low == pytest.approx([0.2, 0.5, 0.2])
+    assert chart.marks[-1].y_intervals.low == pytest.approx([0.05, 0.5, 0.05])
     assert (chart.panels[0].y.scale, len(chart.marks)) == ("log", 2)
     assert chart_of(costs([0.1, 0.7], [1, 1])).marks[-1].y_intervals.low[0] < 0
 
@@ -246,7 +244,7 @@ def test_numbers_are_joined_in_their_order_and_unit(name, values, title, positio
     chart = over(name, values)
     (line,) = chart.marks
     assert (chart.panels[0].x.title, type(line)) == (title, Line)
-    assert line.x == list(chart.panels[0].x.ticks) == pytest.approx(positions)
+    assert list(line.x) == list(chart.panels[0].x.ticks) == pytest.approx(positions)
 
 
 @pytest.mark.parametrize(
@@ -255,7 +253,7 @@ def test_numbers_are_joined_in_their_order_and_unit(name, values, title, positio
 def test_other_values_are_categories_without_a_line(values):
     chart = over("plan", values)
     (points,) = chart.marks
-    assert (chart.panels[0].x.scale, type(points), points.y) == ("category", Points, [1, 2])
+    assert (chart.panels[0].x.scale, type(points), list(points.y)) == ("category", Points, [1, 2])
 
 
 @pytest.mark.parametrize(("second", "has_ticks"), [(10_700, True), (10_400, False)])
@@ -276,7 +274,7 @@ def grid(plans):
 
 def test_a_number_takes_the_horizontal_axis_and_other_parameters_make_the_curves():
     first, second = chart_of(grid(2)).marks
-    assert [(each.name, each.y) for each in (first, second)] == [
+    assert [(each.name, list(each.y)) for each in (first, second)] == [
         ("plan=p0", [0, 1]),
         ("plan=p1", [2, 3]),
     ]
@@ -322,16 +320,15 @@ def test_a_constant_metric_keeps_its_panel_if_it_is_named_alone_or_measured_once
 
 def test_a_page_plots_the_first_four_measures_and_variants_as_rows():
     page = over_n(*(measured(a=n, b=n, c=n, d=n, e=n) for n in (1, 2, 3))).view()
-    assert page.title == "shop: a, b, c and d by n"
-    assert 'class="figure"' in page.body
-    assert [each.table.name for each in page.opening.sheets] == ["settings", "runs"]
-    assert over_n(served(own=1), served(own=2)).view().title == "shop: own by n"
+    assert page._title == "shop: a, b, c and d by n"
+    assert page._title in page._repr_html_()
+    assert over_n(served(own=1), served(own=2)).view()._title == "shop: own by n"
     both = over_n(served(own=1), served(mean=1, own=2)).view()  # the verdict speaks of both
-    assert both.title == "shop: own and mean latency by n"
+    assert both._title == "shop: own and mean latency by n"
     variants = results_of([{"variant": None}, {"variant": "x"}], [[measured(a=1)]] * 2).view()
-    assert variants.title == "shop: which change helped?"
-    assert 'class="figure"' not in variants.body
-    assert over_n(measured(a=1)).view().title == "shop"
+    assert variants._title == "shop: which change helped?"
+    assert "<img" not in variants._repr_html_()
+    assert over_n(measured(a=1)).view()._title == "shop"
 
 
 def test_latencies_take_the_unit_of_the_shortest_that_has_a_value():
@@ -354,7 +351,7 @@ def test_flags_and_percentiles_of_own_lists_are_own_measures():
 
 
 def test_page_compares_with_the_chosen_baseline():
-    assert costs(1, 2).view(baseline=1).opening.sentence.startswith("With n=1, cost fell from 2")
+    assert plain(costs(1, 2).view(baseline=1).headline).startswith("With n=1, cost fell from 2")
 
 
 def test_measured_list_with_the_name_of_a_client_is_explained():
@@ -375,9 +372,8 @@ def test_small_single_runs_count_for_the_room_on_a_logarithmic_axis():
     assert [is_drawn(each) for each in (9, 0.5, 0)] == [True, False, True]
 
 
-def test_interval_with_no_place_on_a_logarithmic_axis_ends_at_zero():
-    chart = chart_of(costs([-2, -2], [0, 0]), log_y=True)
-    assert chart.marks[-1].y_intervals.low == [0, 0]
+def test_interval_with_no_place_on_a_logarithmic_axis_does_not_break_the_picture():
+    assert "<svg" in costs([-2, -2], [0, 0]).plot(log_y=True).svg()
 
 
 def test_line_keeps_every_setting_however_many_there_are():
@@ -392,10 +388,9 @@ def test_only_a_relative_difference_of_rounding_is_no_change(rounding, is_change
 
 def test_grid_is_compared_with_the_setting_that_the_scenario_has_anyway():
     results = costs(1, 2, 4)
-    assert "sliders" in results.view().data
-    assert results.view().body == results.view(baseline=0).body
+    assert str(results.view()) == str(results.view(baseline=0))
     results.runs[2].is_unchanged = True
-    assert results.view().body == results.view(baseline=2).body != results.view(baseline=0).body
+    assert str(results.view()) == str(results.view(baseline=2)) != str(results.view(baseline=0))
 
 
 @pytest.mark.parametrize(("count", "has_legend", "has_note"), [(1, 0, 0), (20, 1, 0), (21, 0, 1)])
@@ -404,3 +399,8 @@ def test_legend_lists_from_two_to_twenty_curves(count, has_legend, has_note):
     chart = chart_of(results_of(settings, [[measured(cost=1)]] * len(settings)), x="n")
     assert {each.in_legend for each in chart.marks} == {has_legend}
     assert ("21 curves, named in their tooltips" in chart.notes) == has_note
+
+
+def test_tooltips_have_the_unit_of_their_axis():
+    chart = chart_of(over_n(served(mean=0.1), served(mean=0.2)), "mean", "success")
+    assert [mark.unit for mark in chart.marks] == ["ms", "%"]

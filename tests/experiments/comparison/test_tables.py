@@ -3,7 +3,6 @@
 import numpy as np
 
 from foundation_lab import lab
-from foundation_lab.documents.titled_tables import Table
 from foundation_lab.recording.aggregates.sketch import Sample
 from tests.experiments.made_up import results_of, simulated
 from tests.reporting.views.reading import parsed, text_of
@@ -17,12 +16,11 @@ def test_cell_of_a_sweep_has_units_and_marks():
     first, second = simulated(success=0.158, mean=1.31), simulated(success=0.16, mean=0.014)
     shown = results_of([first], [second], chosen=["success", "mean"])._repr_html_()
     assert cells(shown)[3:] == [
-        ["setting", "estimate", "difference"],
-        ["n=0", "15.8 %", ""],
-        ["n=1", "16 %", "+0.2 %"],
-        ["setting", "estimate", "difference"],
-        ["n=0", "1.31 s", ""],
-        ["n=1", "14 ms", "-1.3 s *"],
+        ["metric", "setting", "estimate", "difference"],
+        ["success", "n=0", "15.8 %", ""],
+        ["", "n=1", "16 %", "+0.2 %"],
+        ["mean", "n=0", "1.31 s", ""],
+        ["", "n=1", "14 ms", "-1.3 s *"],
     ]
     assert "seeds=20" in shown
     assert (
@@ -37,7 +35,7 @@ def test_single_runs_have_their_exact_percentile_and_not_that_of_the_sketch():
         return outcome
 
     shown = results_of([run(4.14)], [run(4.04)], chosen=["p99"])._repr_html_()
-    assert cells(shown)[4:] == [["n=0", "4.14 s", ""], ["n=1", "4.04 s", "-100 ms"]]
+    assert cells(shown)[4:] == [["p99", "n=0", "4.14 s", ""], ["", "n=1", "4.04 s", "-100 ms"]]
 
 
 def test_cell_of_a_search_has_units():
@@ -48,8 +46,7 @@ def test_cell_of_a_search_has_units():
     assert cells(found._repr_html_())[1][:3] == ["3", "success", "75 % [75, 75]"]
 
 
-def test_long_table_is_cut_and_text_stays_text():
-    shown = Table.of("<i>", [{"name": "$<b>$", "empty": ""}] * 26).html()
-    assert cells(shown) == [["name"], *[["$<b>$"]] * 24]
-    assert "Not shown: 2 further rows." in shown
-    assert "<i>" not in shown
+def test_long_table_shows_the_first_settings_of_each_metric():
+    runs = [[simulated(success=1, mean=1)]] * 26
+    rows = cells(results_of(*runs, chosen=["success", "mean"])._repr_html_())[26:]
+    assert [row[1] for row in rows] == [f"n={n}" for n in range(24)] * 2

@@ -198,12 +198,12 @@ def test_display_has_the_test_the_limits_and_only_the_broken_rows(found):
     assert (
         len(found._card.table.displayed_rows) == len(found.frame.filter(verdict="limit missed")) > 0
     )
-    assert found._card.table.displayed_rows[0] == [
+    assert found._card.table.layout().rows[0] == [
         "db",
         "crash",
         "limit missed",
         "2 s",
-        "",
+        "—",
         "1 of 1",
         "web.error_rate",
     ]

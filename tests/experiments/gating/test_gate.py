@@ -54,8 +54,10 @@ def test_gate_passes_only_if_every_run_is_within_the_limits():
     assert not failed
     assert str(failed).splitlines() == [
         "waiting failed: 1 of 2 objectives not met in at least one run.",
-        "wait at most 2: missed, 0 to 3 (not met with seed 3)",
-        "wait at least 0: met, 0 to 3",
+        "",
+        "objective        verdict  runs met  observed  seeds not met",
+        "wait at most 2   missed     3 of 4  0 to 3    3",
+        "wait at least 0  met        4 of 4  0 to 3",
     ]
     assert ">3 of 4</td>" in failed._repr_html_()
 
@@ -63,7 +65,7 @@ def test_gate_passes_only_if_every_run_is_within_the_limits():
 @pytest.mark.parametrize(
     ("seeds", "text"),
     [
-        ([1, 8], "no verdict, 1; no value (not met with seed 8)"),
+        ([1, 8], "no verdict    1 of 2  1; no value  8"),
         ([1, 9], "failed: 1 of 2 runs did not complete."),
         ([9], "seed 9: ZeroDivisionError: no server"),
     ],
@@ -193,7 +195,7 @@ def test_closed_pipe_does_not_hide_a_miss(run, monkeypatch):
     def close(_):
         raise BrokenPipeError
 
-    monkeypatch.setattr("foundation_lab.cli.sweep.print_table", close)
+    monkeypatch.setattr("foundation_lab.cli.sweep.print_blocks", close)
     monkeypatch.setattr(import_module("foundation_lab.cli.app"), "_discard_output", lambda: None)
     assert run("--variant failing").returncode == 1
 
