@@ -3,7 +3,6 @@
 import pytest
 
 from foundation_lab import lab
-from foundation_lab.experiments.consumers import FROM_PUBLISHING
 from foundation_lab.reporting import summarise
 from tests.analytics.usage import stations
 
@@ -65,7 +64,7 @@ def test_consumers_are_in_the_default_summary_and_on_the_page(system):
     results = lab.sweep(system(), {"services.mailer.workers": [1, 4]}, seeds=1, workers=0)
     p99 = results.summary().filter(metric="mailer.p99")["estimate"].to_list()
     assert p99 == pytest.approx([6, 2], rel=0.02)
-    assert FROM_PUBLISHING in results.view()._repr_html_()
+    assert "from publishing" in results.view()._repr_html_()
     assert "`mailer` p99 latency fell" in results.headline
     assert not [name for name in results.frame.columns if name.startswith("mailer.")]
 

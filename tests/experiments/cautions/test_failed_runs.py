@@ -99,7 +99,8 @@ def test_deadlock_that_leaves_one_session_open_is_seen(keep):
         sim.run(until=60)
         return sim
 
-    assert "missed, 50 %" in str(gate(deadlock, keep, {"at_least": {"success": 0.9}}))
+    verdicts = gate(deadlock, keep, {"at_least": {"success": 0.9}})
+    assert verdicts.frame.select("value", "met").rows() == [(0.5, False)]
 
 
 def test_find_rejects_a_latency_of_the_work_that_ended_and_says_why():

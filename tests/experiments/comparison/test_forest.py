@@ -108,7 +108,7 @@ def test_cell_begins_with_the_verdict_and_its_table_and_folds_the_others():
     results = plans(old=(0.95, 0.1, 0.5), new=(0.95, 0.1, 0.9))
     cell = parsed(results._repr_html_().replace("<br>", " "))
     assert text_of(cell).startswith(results.headline.replace("`", ""))
-    assert [len(cell.findall(path)) for path in ("div//table", "details//table")] == [1, 1]
+    assert [len(cell.findall(path)) for path in (".//table", ".//details//table")] == [2, 1]
 
 
 @pytest.mark.parametrize(

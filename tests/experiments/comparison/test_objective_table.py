@@ -9,14 +9,14 @@ from xml.etree import ElementTree as ET
 import polars as pl
 import pytest
 from bs4 import BeautifulSoup
-from foundation_lab.cli.printing.sweep_tables import render_tables
 from polars.testing import assert_frame_equal
 
 from foundation_lab import Backend, Simulation, Workload, lab, poisson
 from foundation_lab.analytics.objectives.frame import SCHEMA
 from foundation_lab.analytics.objectives.verdicts import Verdict
 from foundation_lab.documents.frames import units_of
-from foundation_lab.experiments.comparison.tables import of_summary
+from foundation_lab.documents.text import render
+from foundation_lab.experiments.comparison.tables import for_terminal
 from foundation_lab.experiments.metrics import Limit
 from foundation_lab.experiments.outcome import Outcome
 from tests.experiments.comparison.by_hand import costs, measured, over_n, results_of, served
@@ -186,12 +186,8 @@ def test_objectives_are_the_rows_for_two_settings():
 
 @pytest.mark.parametrize("width", [50, 80, 300])
 def test_terminal_has_every_cell_whole(width):
-    from rich.console import Console
-
     runs = [judged(*(p99(10 * n + k, k) for k in range(1, 7))) for n in range(1, 6)]
-    console = Console(file=io.StringIO(), width=width)
-    console.print(render_tables(of_summary(over_n(*runs), cli=True)))
-    text = console.file.getvalue()
+    text = render(for_terminal(over_n(*runs)), width)
     assert all(f"✗ {10 * n + k} s" in text for n in range(1, 6) for k in range(1, 7))
     assert ("✗ 11 s" in next(line for line in text.splitlines() if "✗ 12 s" in line)) == (
         width > 80
@@ -244,7 +240,7 @@ def test_gate_names_its_setting_in_every_format_without_secrets():
         gate._repr_html_(),
         gate.markdown(),
         gate.junit(),
-        *gate.tables().notes[:1],
+        gate.notes[0],
     ):
         assert "seconds=0.125" in text
         assert "4 s" in text.replace("&nbsp;", " ").replace("\xa0", " ")
@@ -351,7 +347,3 @@ def test_workbook_gets_numbers_only_on_request(results, tmp_path):
     book = sheets(lab.report(results, tmp_path / "b.xlsx", sections=[table]))
     ((headings, *rows),) = (book[name] for name in book.keys() - plain.keys())
     assert [row[headings.index("worst")] for row in rows] == pytest.approx(list(table["worst"]))
-
-
-def test_picture_of_a_sweep_with_objectives_is_well_formed(results):
-    assert "≤ 250\N{NO-BREAK SPACE}ms" in "".join(ET.fromstring(results.view().svg()).itertext())

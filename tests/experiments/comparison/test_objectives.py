@@ -9,9 +9,8 @@ from foundation_lab import Backend, Simulation, Workload, exponential, lab, pois
 from foundation_lab.analytics.objectives.verdicts import Verdict
 from foundation_lab.experiments.comparison.cells import Value
 from foundation_lab.experiments.outcome import Outcome
-from foundation_lab.reporting.documents.sections import Sections
 from foundation_lab.units.values import Formatter
-from tests.experiments.comparison.by_hand import measured, over_n
+from tests.experiments.comparison.by_hand import over_n
 
 METRICS = ["storefront_customers.success_within_300ms", "db.started_within_100ms", "mean"]
 
@@ -33,23 +32,13 @@ def results():
 
 
 def unfolded(results):
-    return re.sub(r"(?s)<details.*?</details>", "", Sections(results).html()).replace("\xa0", " ")
+    return re.sub(r"(?s)<details.*?</details>", "", results._repr_html_()).replace("\xa0", " ")
 
 
 def test_long_axis_title_is_wrapped_and_keeps_its_unit(results):
     layout = lab.plot(results).layout
-    assert layout.yaxis.title.text == "success within 300 ms<br>of storefront_customers (%)"
+    assert layout.yaxis.title.text == "success within 300 ms of<br>storefront_customers (%)"
     assert layout.yaxis3.title.text == "mean latency (ms)"
-
-
-def test_panels_grow_to_fit_a_title_in_one_line():
-    def layout(name):
-        runs = (measured(cost=n, **{name: n}) for n in (1, 2, 3))
-        return over_n(*runs).plot(name, "cost").layout
-
-    name = "parcels that reached the wrong depot"
-    assert layout(name).yaxis.title.text == name
-    assert layout(name).height > layout("parcels").height == layout("x").height
 
 
 def test_report_section_has_one_open_table_with_the_intervals(results):
@@ -58,10 +47,10 @@ def test_report_section_has_one_open_table_with_the_intervals(results):
     for metric in results.metrics():
         for row in results.summary(metric.name).to_dicts():
             assert Value.of(metric, row).text(Formatter(), "") in html.unescape(page)
-    assert Sections(results).html().count("<table") == 1 + len(METRICS)
+    assert results._repr_html_().count("<table") == 2
 
 
-@pytest.mark.parametrize(("further", "tables"), [(["p50"], 1), (["p50", "max"], 6)])
+@pytest.mark.parametrize(("further", "tables"), [(["p50"], 1), (["p50", "max"], 2)])
 def test_report_section_hides_no_requested_metric(further, tables):
     assert unfolded(sweep([*METRICS, *further])).count("<table") == tables
 

@@ -67,7 +67,7 @@ def test_page_names_the_changes_of_variants_and_shows_the_figures_of_single_runs
     results = sweep_here(shop(tmp_path, faults), vary, seeds=1, keep="events")
     view, (p99,) = results.view(), results.metrics("p99")
     assert "horizon=2.0, error_rate=0.5" in text(view)
-    assert "success in the last tenth" in text(view)
+    assert "success rate in the last tenth" in text(view)
     assert all(p99.text(value) in text(view) for value in results.frame["p99"])
     marks = successes_over_time(results, None).marks
     assert [(min(one.x), max(one.x)) for one in marks if one.name == "outage"] == [(1, 2)] * 2
@@ -113,7 +113,8 @@ def test_workbook_has_the_objectives_and_the_numbers_of_the_frames(tmp_path):
     summary = results.summary()
     assert set(summary.columns) <= set(headings)
     for name in ("estimate", "low", "high", "lowest", "highest"):
-        assert [row[headings.index(name)] for row in rows] == pytest.approx(list(summary[name]))
+        at, expected = headings.index(name), list(summary[name].drop_nulls())
+        assert [row[at] for row in rows if row[at] != ""] == pytest.approx(expected)
 
 
 def test_report_shows_every_setting_of_each_metric(tmp_path):

@@ -10,6 +10,7 @@ from foundation_lab.cli import app
 from foundation_lab.experiments.models.scenario import ScenarioModel
 from foundation_lab.experiments.reruns import repeat
 from foundation_lab.scenario.load import load_scenario
+from tests.experiments.comparison.by_hand import rows_in, slider_panel
 
 API = "{kind: server, workers: 4, endpoints: {get: 1}}"
 LEARNED = "{format: 1, workloads: {web: {rate: 2, success: 1}}, in_progress: {api: 2}}"
@@ -216,21 +217,21 @@ def test_load_far_beyond_the_traces_gets_a_caution(model):
 
 
 def test_the_page_has_ranges_resources_collapses_and_cautions(model):
-    page = swept(model(caution="when: busier"), variants=True).view("mean").page()
+    page = swept(model(caution="when: busier"), variants=True).view("mean")._repr_html_()
     for text in (
-        "<small>950 ms to 1.1 s</small>",
+        ">950 ms to 1.1 s<",
         "workers of api, 49 %",
-        "collapsed: 100 % (3 of 3 runs)",
+        ">100 % (3 of 3 runs)<",
         "Caution (flood): Beware of &lt;b&gt;.",
     ):
         assert text in page
 
 
-def test_a_tile_of_the_sliders_has_the_range(model):
+def test_the_sliders_have_the_range(model):
     view = swept(model(), {RATE: [2, 1]}).view("mean")
-    status, _, _, details, _ = view.data["sliders"]["settings"][1]["texts"]
-    assert "busiest resource: workers of api, 49 %" in status.text
-    assert details.text == "range 950 ms to 1.1 s"
+    setting = slider_panel(view).select(".setting")[1]
+    assert "resource: workers of api, 49 %" in setting.text
+    assert rows_in(setting)[0][2] == "950 ms to 1.1 s"
 
 
 @pytest.mark.parametrize(("limit", "is_close"), [(1.05, True), (1.2, False)])
@@ -242,8 +243,9 @@ def test_a_gate_says_if_it_passes_only_without_the_error_of_the_model(model, lim
 
 def test_the_final_success_on_the_page_has_a_range(model):
     path = model(call="limit, api", more="limit: {kind: timeout, seconds: 1.05}")
-    page = swept(path, keep="events").view().page()
-    assert page.count("<small>0 to 100 %</small>") == 2  # at the end, and in the whole run
+    view = swept(path, {RATE: [1, 1.01]}, keep="events").view()
+    ranges = [row[2] for row in rows_in(slider_panel(view).select_one(".setting"))]
+    assert ranges.count("0 to 100 %") == 2  # at the end, and in the whole run
 
 
 @pytest.mark.parametrize("seeds", [1, 2])
