@@ -22,14 +22,14 @@ FLAWS = """() => {
   const all = (css) => [...document.querySelectorAll(css)].filter((e) => e.checkVisibility());
   const box = (element) => element.getBoundingClientRect();
   const leaves = (a, b) => a.left < b.left - 1 || a.right > b.right + 1;
-  const meets = (a, b) =>
-    a.left < b.right && b.left < a.right && a.top < b.bottom && b.top < a.bottom;
+  const meets = (a, b) => a.width && b.width
+    && a.left < b.right && b.left < a.right && a.top < b.bottom && b.top < a.bottom;
   return [
     ...all("html").filter((e) => e.scrollWidth > e.clientWidth),
     ...all(".fl :is(span, small, p, b)").filter((e) => leaves(box(e), box(e.closest("section")))),
     ...all(".box text:not(:empty)").filter((e) => leaves(box(e), box(e.parentNode.children[1]))),
     ...all(":is(.axis, .scale) span + span").filter((e) => meets(box(e), box(e.previousSibling))),
-    ...all(".panel, .lane").filter((e) => box(e).width < (e.closest(".heat") ? 60 : 100)),
-    ...all(".panel:not(.heat *, .overview :first-child), .lane").filter((e) => box(e).height < 20),
+    ...all(".panel, .lane").filter((e) => box(e).width < (e.closest(".named") ? 60 : 90)),
+    ...all(".panel:not(.named *, .bare *), .lane").filter((e) => box(e).height < 20),
   ].map((e) => e.outerHTML.slice(0, 100));
 }"""

@@ -10,10 +10,9 @@ from xml.etree import ElementTree as ET
 
 import numpy as np
 
-from foundation_lab.charts.page.inline import inline
+from foundation_lab.charts.page.graphic import graphic_of
 from foundation_lab.charts.svg.page import picture
 from foundation_lab.reporting.recording_charts import in_report
-from foundation_lab.units.clock import Clock
 
 CHARTS = ["latency", "throughput", "event_rates", *in_report.CHARTS]
 """The names of the charts that need only a recording."""
@@ -88,14 +87,11 @@ class Drawn:
 
     def texts(self, name, panel=0):
         """Return the texts within a mark, with their positions."""
-        pinned = self._mark(name, panel).findall("{*}svg[@x]")
+        pinned = self._mark(name, panel).findall(".//{*}svg[@x][{*}text]")
         return {
             "".join(each.itertext()): self.value(share(each.get("x")), share(each.get("y")), panel)
             for each in pinned
         }
-
-    def tooltips(self, name, panel=0):
-        return [each.text for each in self._mark(name, panel).findall(".//{*}title")]
 
     def _mark(self, name, panel):
         return self.panels[panel].find(f"{{*}}g[@aria-label='{name}']")
@@ -152,22 +148,23 @@ class Picture(Drawn):
 
 
 class InReport(Drawn):
-    def __init__(self, chart_or_html, horizon=(0, 1), clock=None):
+    def __init__(self, chart_or_html):
         if isinstance(chart_or_html, str):
             body = chart_or_html
         else:
-            view = inline(chart_or_html, horizon, clock or Clock())
+            view = graphic_of(chart_or_html)
             body, self.data = view.body, view.data
         self.root = ET.fromstring(f"<div>{body}</div>")
-        self.panels = self.root.findall(".//div[@class='zoom']/div/svg")
-        entries = self.root.findall(".//div[@class='legend themed']/span")
+        self.panels = self.root.findall(".//div[@class='zoom']/div/svg[@class='marks']")
+        entries = self.root.findall(".//div[@class='legend']/span")
         self.legend = ["".join(each.itertext()) for each in entries]
 
     def labels(self, side, panel=0):
         """Return the labels of an axis with their shares, from the left or from the top."""
         axes = self.root.findall(f".//div[@class='{'axis' if side == 'x' else 'scale'}']")
         labels = axes[min(panel, len(axes) - 1)]
-        shares = {each.text: share(each.get("style").split(":")[1]) for each in labels}
+        places = (re.search(r":(.*?%)", each.get("style"))[1] for each in labels)
+        shares = {"".join(e.itertext()): share(at) for e, at in zip(labels, places, strict=True)}
         return shares if side == "x" else {text: 1 - at for text, at in shares.items()}
 
     def value(self, across, down, panel):

@@ -13,6 +13,6 @@ def test_chart_of_services_has_only_panels_with_values(workers, panels):
     get = fl.Server(sim, "api", workers=workers).endpoint(lambda call: call.work(1), "get")
     fl.Workload(sim, "users", fl.timestamps([0, 0, 5]), get)
     sim.run(until=10)
-    chart = charts_in_report(sim.recording, ()).get("utilisation")
+    chart = charts_in_report(sim.recording).get("utilisation")
     assert (0 if chart is None else len(chart.panels)) == panels
     assert len(charts.utilisation(sim.recording).data) == 3

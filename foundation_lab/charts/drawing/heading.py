@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import re
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final
@@ -71,6 +72,34 @@ def headings_of(chart: Chart) -> list[Label]:
             at = corner._replace(right=6 - chart.margins.left, up=round(above))
             labels.append(replace(label, text=panel.row, at=at))
     return labels
+
+
+def with_headings_found(chart: Chart) -> Chart:
+    """Undo `headings_of`, for a chart that was read from a figure.
+
+    A label that stands on the upper edge of a panel becomes its heading, as the titles of plotly's
+    subplots do. One that starts to the left of the panel names the row.
+    """
+    panels, guides = list(chart.panels), []
+    for guide in chart.guides:
+        if not isinstance(guide, Label) or (number := _panel_below(guide, chart)) is None:
+            guides.append(guide)
+        elif guide.at.right < 0:
+            panels[number] = replace(panels[number], row=guide.text)
+        else:
+            heading = "\n".join(filter(None, [panels[number].heading, guide.text]))
+            panels[number] = replace(panels[number], heading=heading)
+    return replace(chart, panels=panels, guides=guides)
+
+
+def _panel_below(label: Label, chart: Chart) -> int | None:
+    x, y = label.at.x, label.at.y
+    if label.panel is None and isinstance(x, Share) and isinstance(y, Share):
+        for number, panel in enumerate(chart.panels):
+            left, right = panel.across
+            if math.isclose(y.value, panel.upward[1]) and left <= x.value < right:
+                return number
+    return None
 
 
 def _height(title: str, subtitle: str) -> float:

@@ -10,7 +10,7 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.charts.drawing.chart import Alert, Axis, Fault
-from foundation_lab.charts.drawing.marks import Label, Marker, Points, Position, Share, period
+from foundation_lab.charts.drawing.marks import Box, Label, Marker, Points, Position, Share, period
 from foundation_lab.charts.drawing.texts import (
     LONGEST_ROW_NAME,
     LONGEST_TITLE,
@@ -35,7 +35,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from foundation_lab.charts.drawing.chart import Chart
-    from foundation_lab.charts.drawing.marks import Box, Symbol, Value
+    from foundation_lab.charts.drawing.marks import Symbol, Value
     from foundation_lab.charts.drawing.timeline import TimeColumn, Timeline
 
 MANY_BANDS: Final = 60
@@ -108,6 +108,19 @@ def label_of(faults: Sequence[Fault]) -> str:
     """Return one line on some faults, in which each kind is named once."""
     pairs = ((fault.kind, shortened(fault.service, LONGEST_ROW_NAME)) for fault in faults)
     return shortened(plain(name_faults(pairs)), LONGEST_TITLE)
+
+
+def with_periods(chart: Chart, name: str, periods: Sequence[tuple[float, float]]) -> Chart:
+    """Return a chart over a run's time with some periods, in seconds, shaded like faults."""
+    time = chart.panels[0].x.time
+    if time is None:
+        return chart
+    boxes = []
+    for seconds in periods:
+        start, end = (Share((each - time.start) / (time.end - time.start)) for each in seconds)
+        corners = Position(start, Share(0)), Position(end, Share(1))
+        boxes.append(Box(*corners, FAULT_FILL, name=name, panel=None))
+    return replace(chart, guides=[*boxes, *chart.guides])
 
 
 def bands_of(chart: Chart) -> dict[tuple[Value, Value], str]:

@@ -7,14 +7,16 @@ of panels on a narrow screen, and ``chart.js`` zooms by widening the content of 
 from __future__ import annotations
 
 import math
+from dataclasses import replace
 from itertools import pairwise
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
+from foundation_lab.charts.drawing.heading import with_headings_found
 from foundation_lab.charts.drawing.incidents import FAULT_FILL, bands_of, label_of
 from foundation_lab.charts.drawing.labels import split_at_difference
 from foundation_lab.charts.drawing.marks import Bars, Box, Label, Points, Share
 from foundation_lab.charts.drawing.scales import Tick
-from foundation_lab.charts.drawing.texts import some_names, text_width
+from foundation_lab.charts.drawing.texts import some_names, text_height, text_width
 from foundation_lab.charts.page.rulers import Ruler
 from foundation_lab.charts.page.tooltips import WIDTH, Lists, packed, tracks_of
 from foundation_lab.charts.palette import ALERT_COLOUR, RED, RESOLVED_COLOUR
@@ -42,6 +44,8 @@ _TICKS_WHEN_ZOOMED: Final = (12, 40, 120)
 # Sizes in pixels. Those of texts follow from ``chart.css``.
 _TEXT: Final = 11
 _LINE: Final = 16
+_BETWEEN_TICKS: Final = 24
+_OVERLAY: Final = 30
 _AXIS: Final = 19
 _NAME: Final = 20
 _BETWEEN_ROWS: Final = 6
@@ -50,6 +54,10 @@ _NARROW_PANEL: Final = 180
 _WIDEST_OVERHANG: Final = 110
 _HIGHEST_OVER_TIME: Final = 190
 _HIGHEST_IN_STACK: Final = 120
+_PRINTED_HEIGHT: Final = 900
+
+_USUAL_TEXT: Final = 0.92
+"""The share of `text_width`, which is an upper bound, that a name takes."""
 
 _LONGEST_NOTES: Final = 1_000
 
@@ -95,7 +103,7 @@ class _Cell(NamedTuple):
             return [Tick(share_of(each.at.y, self.plot.y), each.text) for each in left]
         if not (self.panel.y.is_labelled or self.is_sharing):
             return []
-        most = min(_TICKS, max(self.height // (2 * _LINE), 2))
+        most = min(_TICKS, max(self.height // _BETWEEN_TICKS, 2))
         return self.y.ticks(self.panel.y.most_ticks or most)
 
 
@@ -110,25 +118,29 @@ class _Period(NamedTuple):
 
 def layout_of(chart: Chart, title: str) -> Layout:
     """Return a chart below a title, which may be empty."""
-    rows = _rows(chart)
+    rows = _rows(with_headings_found(chart))
     cells = [cell for row in rows for cell in row]
     columns = max(map(len, rows))
     periods = list(_periods(chart, cells[0].plot.x))
     zoom = _zoom([cell.plot.x for cell in cells])
     keys, notes = _keys(chart), sentences(chart.notes) if chart.notes else ""
 
+    texts = [title, "    ".join(f"MM{key.text}" for key in keys), notes]
+    height = sum(_lines(text, PICTURE_WIDTH) * _NAME for text in texts) + 3 * _LINE
+    height += sum(_height(row, columns) for row in rows)
+    style = _sizes(rows, columns)
+    # Stacked panels share the axis below the last one, so they shrink to fit on one sheet.
+    if columns == 1 and _PRINTED_HEIGHT < height <= 2 * _PRINTED_HEIGHT:
+        style += f";--fit:{_PRINTED_HEIGHT / height:.2f}"
+
     drawn = "".join(_row(row, columns, periods) for row in rows)
     html = (
-        f'<div class="plot themed" style="{_sizes(rows, columns)}">'
+        f'<div class="plot themed" style="{style}">'
         + (f'<p class="title">{safe(title)}</p>' if title else "")
         + f'<div class="keys">{_legend(keys)}{_ZOOM_CONTROL if zoom else ""}</div>{drawn}'
         + (f'<p class="soft">{safe(notes, _LONGEST_NOTES)}</p>' if notes else "")
         + "</div>"
     )
-    texts = [title, "    ".join(f"MM{key.text}" for key in keys), notes]
-    height = sum(_lines(text, PICTURE_WIDTH) * _NAME for text in texts) + 2 * _LINE
-    height += sum(_height(row, columns) for row in rows)
-
     lists = Lists()
     tracks = [[packed(track, lists) for track in tracks_of(cell.plot, cell.y)] for cell in cells]
     named = [*periods, *_named_boxes(chart, cells[0].plot.x)]
@@ -149,6 +161,8 @@ def _rows(chart: Chart) -> list[list[_Cell]]:
         height = round((top - bottom) * (chart.height - chart.margins.top - chart.margins.bottom))
         if panel.x.time and not y.has_names:  # a page has many of these
             height = min(height, _HIGHEST_IN_STACK if chart.panels[1:] else _HIGHEST_OVER_TIME)
+        if panel.is_overlay and not panel.y.is_visible:  # the alerts of an edited figure
+            height = _OVERLAY
         guides: list[Guide] = []
         margins: dict[str, list[Label]] = {"left": [], "right": [], "top": []}
         for guide in (each for each in chart.guides if _belongs_to(each, number)):
@@ -203,14 +217,22 @@ def _cell(cell: _Cell, columns: int, periods: Sequence[_Period]) -> str:
     above = f"<small>{'<br/>'.join(map(safe, heading.splitlines()))}</small>" if heading else ""
     if top := cell.margins["top"]:
         above += _names([Tick(share_of(each.at.x, cell.plot.x), each.text) for each in top])
+    room = f' style="padding-bottom:{_room_above(cell)}px"' if _room_above(cell) else ""
     label = ", ".join(filter(None, [panel.row, *heading.splitlines()])) or "chart"
     style = "cell" + " bare" * (not panel.x.is_visible) + " sharing" * cell.is_sharing
     return (
-        f'<div class="{style}"><div class="above">{above}</div>'
+        f'<div class="{style}"><div class="above"{room}>{above}</div>'
         f'<div class="panel" tabindex="0" role="group" aria-label="{safe(label)}" '
         f'style="height:{cell.height}px">{_y_axis(cell)}{_results(cell)}'
         f'<div class="zoom"><div>{content}</div></div></div>{_x_axis(cell, columns)}</div>'
     )
+
+
+def _room_above(cell: _Cell) -> int:
+    """Return the pixels for the labels that stand on the upper edge of a panel."""
+    labels = (each for each in cell.guides if isinstance(each, Label) and each.edge == "bottom")
+    tops = (each.at.up + text_height(each.text) for each in labels if each.at.y == Share(1))
+    return round(max(tops, default=0))
 
 
 def _heading(panel: Panel) -> str:
@@ -287,8 +309,9 @@ def _x_title(panel: Panel) -> str:
     """Return the title. The ticks of a run's time have units, so they need only its dating."""
     if panel.x.time is None or not panel.x.title:
         return panel.x.full_title
-    dating = f"work dated by its {panel.x.dated_by}" if panel.x.dated_by else ""
-    return ", ".join(filter(None, [panel.x.time.clock.zone, dating]))
+    zone = panel.x.time.clock.zone
+    axis = replace(panel.x, title=f"time ({zone})" if zone else "time")
+    return axis.full_title if axis.dated_by else ""
 
 
 # -- Sizes -----------------------------------------------------------------------------------------
@@ -307,7 +330,7 @@ def _sizes(rows: Sequence[Sequence[_Cell]], columns: int) -> str:
         overhang = max([overhang, *results, *_overhangs(cell.plot)])
     sizes = {
         "numbers": numbers + _BESIDE_LABELS,
-        "names": names + _BESIDE_LABELS if names else 0,
+        "names": _USUAL_TEXT * names + _BESIDE_LABELS if names else 0,
         "overhang": min(overhang, _WIDEST_OVERHANG),
     }
     return f"--columns:{columns}" + "".join(f";--{name}:{px:.0f}px" for name, px in sizes.items())
@@ -335,7 +358,11 @@ def _height(row: Sequence[_Cell], columns: int) -> int:
             return cell.height + _LINE * lines
         return cell.height + _LINE * (lines + bool(_x_title(cell.panel))) + _AXIS
 
-    return max(map(of, row)) + _BETWEEN_ROWS + _NAME * bool(row[0].panel.row)
+    return (
+        max(of(cell) + _room_above(cell) for cell in row)
+        + _BETWEEN_ROWS
+        + _NAME * bool(row[0].panel.row)
+    )
 
 
 def _lines(text: str, width: float) -> int:

@@ -168,18 +168,11 @@ class _Curve(NamedTuple):
     def has_stretches(self) -> bool:
         return bool((self.right > self.left).any())
 
-    def points_at(self, shares: Numbers, reach: float) -> list[int | None]:
-        """Return the point that holds at each share, or else the nearest one within reach."""
-        if self.has_stretches:
-            found = (np.searchsorted(self.left, shares, side="right") - 1).clip(0)
-            reach = 0
-        else:
-            found = np.searchsorted((self.left[:-1] + self.left[1:]) / 2, shares)
-        holds = (self.left[found] - reach <= shares) & (shares <= self.right[found] + reach)
-        return [
-            int(n) if is_near else None
-            for n, is_near in zip(self.points[found], holds, strict=True)
-        ]
+    def points_at(self, shares: Numbers) -> list[int | None]:
+        """Return the point whose value holds at each share, if there is one."""
+        found = (np.searchsorted(self.left, shares, side="right") - 1).clip(0)
+        holds = (self.left[found] <= shares) & (shares <= self.right[found])
+        return [n if n >= 0 else None for n in np.where(holds, self.points[found], -1).tolist()]
 
 
 def _curve(placed: Placed, x: Ruler, y: Ruler) -> _Curve:
@@ -208,8 +201,8 @@ def _has_corners(xs: Numbers, ys: Numbers) -> bool:
 def _joint_track(curves: Sequence[_Curve], x: Ruler) -> Track:
     if not curves:
         return Track([], [])
-    lefts, rights, reach = _stops_of(curves, x)
-    found = [curve.points_at((lefts + rights) / 2, reach) for curve in curves]
+    lefts, rights = _stops_of(curves, x)
+    found = [curve.points_at((lefts + rights) / 2) for curve in curves]
     stops = []
     for left, right, *points in zip(lefts.tolist(), rights.tolist(), *found, strict=True):
         heading, texts, request = x.place(left, right), [], None
@@ -222,25 +215,39 @@ def _joint_track(curves: Sequence[_Curve], x: Ruler) -> Track:
     return Track([curve.mark.name for curve in curves], stops)
 
 
-def _stops_of(curves: Sequence[_Curve], x: Ruler) -> tuple[Numbers, Numbers, float]:
-    """Return the two ends of each stop, and the distance up to which a point belongs to a stop."""
+def _stops_of(curves: Sequence[_Curve], x: Ruler) -> tuple[Numbers, Numbers]:
+    """Return the two ends of each stop: the points of lines, or else the stretches of bars."""
     instants = [curve.left for curve in curves if not curve.has_stretches]
     if instants:
         changes = [curve.left for curve in curves if isinstance(curve.mark, Steps)]
+        bars = (curve for curve in curves if isinstance(curve.mark, Bars))
         lefts = rights = np.unique(np.concatenate(instants + changes))
+        for curve in bars:  # a bar without a point of a line above it needs a stop of its own
+            is_bare = np.searchsorted(lefts, curve.left) == np.searchsorted(lefts, curve.right)
+            lefts = rights = np.union1d(lefts, ((curve.left + curve.right) / 2)[is_bare])
     else:
         edges = np.unique(np.concatenate([[curve.left, curve.right] for curve in curves], axis=1))
         lefts, rights = edges[:-1], edges[1:]
         middles = (lefts + rights) / 2
-        found = zip(*(curve.points_at(middles, 0) for curve in curves), strict=True)
+        found = zip(*(curve.points_at(middles) for curve in curves), strict=True)
         is_covered = np.array([any(n is not None for n in points) for points in found], dtype=bool)
         lefts, rights = lefts[is_covered], rights[is_covered]
     is_visible = (rights >= 0) & (lefts <= 1)
     lefts, rights = lefts[is_visible], rights[is_visible]
     if len(lefts) <= _MOST_STOPS or x.has_names:
-        return lefts, rights, 0
-    even = np.linspace(max(lefts[0], 0), min(rights[-1], 1), _MOST_STOPS)
-    return even, even, max((np.diff(each).max(initial=0) / 2 for each in instants), default=0)
+        return lefts, rights
+    # Of too many, each stretch keeps the stop with the highest value, so a peak can be read.
+    middles, heights = (lefts + rights) / 2, np.zeros(len(lefts))
+    for curve in curves:
+        values = [np.nan if n is None else curve.values[0, n] for n in curve.points_at(middles)]
+        sizes = np.nan_to_num(np.abs(values), posinf=0)
+        heights += sizes / (sizes.max() or 1)
+    stretches = (middles * _MOST_STOPS).astype(int).clip(0, _MOST_STOPS - 1)
+    ascending = np.argsort(heights, kind="stable")
+    kept = sorted(
+        dict(zip(stretches[ascending].tolist(), ascending.tolist(), strict=True)).values()
+    )
+    return lefts[kept], rights[kept]
 
 
 # -- Dots, lying bars and cells --------------------------------------------------------------------
@@ -260,7 +267,9 @@ def _items(mark: Line | Points | Bars, placed: Placed, x: Ruler, y: Ruler) -> It
     for n in np.flatnonzero((rights >= 0) & (lefts <= 1) & np.isfinite(heights)).tolist():
         left, right, height = float(lefts[n]), float(rights[n]), float(heights[n])
         heading = y.place(height, height) if is_in_row else x.place(left, right)
-        if is_in_row and (has_times or x.has_names):
+        if left < right and x.scale.axis.time is not None:  # its own text lacks the run's clock
+            text = f"{mark.name}: {x.place(left, right)}"
+        elif is_in_row and (has_times or x.has_names):
             text = mark.texts[n] if len(mark.texts) else x.place(left, right)
         else:
             text = _text(mark, n, values[:, n].tolist(), x if is_in_row else y)

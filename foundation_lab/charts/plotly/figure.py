@@ -4,24 +4,19 @@ from __future__ import annotations
 
 import sys
 import warnings
-from collections.abc import Callable
 from copy import deepcopy
-from functools import wraps
-from inspect import signature
-from typing import Any, Final, ParamSpec
+from dataclasses import replace
+from typing import Any, Final
 
 import plotly.graph_objects as go
 
-from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.charts.drawing.chart import Chart
+from foundation_lab.charts.drawing.scales import Scale
 from foundation_lab.charts.plotly.reading import from_plotly
 from foundation_lab.charts.plotly.templates import initial_template, is_dark, recolour
 from foundation_lab.charts.plotly.theme import notebook_style
 from foundation_lab.charts.plotly.writing import Attributes, to_plotly
 from foundation_lab.charts.svg.page import picture
-from foundation_lab.recording.inputs import opens_paths
-
-Arguments = ParamSpec("Arguments")
 
 _INTERACTIVE: Final = "application/vnd.plotly.v1+json"
 
@@ -79,13 +74,25 @@ class Figure(go.Figure):  # type: ignore[misc]
 
 def chart_of(figure: Figure) -> Chart:
     """Return a figure with all edits as a chart; see `Figure.svg` for errors."""
-    if figure._chart is not None and figure.to_json() == figure_of(figure._chart).to_json():
-        return figure._chart
+    original = figure._chart
+    if original is not None and figure.to_json() == figure_of(original).to_json():
+        return original
     if is_dark(figure.layout.template.to_plotly_json()):  # a picture follows its page instead
         figure = Figure(figure)
         recolour(figure, dark=False)
     traces = [trace.to_plotly_json() for trace in figure.data]
-    return from_plotly(traces, figure.layout.to_plotly_json())
+    chart = from_plotly(traces, figure.layout.to_plotly_json())
+    return chart if original is None else _on_clock_of(original, chart)
+
+
+def _on_clock_of(original: Chart, edited: Chart) -> Chart:
+    """Return an edited chart whose time axes are those of a run again, unless they were changed."""
+    x = original.panels[0].x
+    ends, panels = Scale(x).numbers, []
+    for panel in edited.panels:
+        is_same = panel.x.scale == x.scale and (ends(panel.x.range) == ends(x.range)).all()
+        panels.append(replace(panel, x=replace(panel.x, time=x.time)) if is_same else panel)
+    return replace(edited, panels=panels)
 
 
 def figure_of(chart: Chart) -> Figure:
@@ -123,18 +130,3 @@ def _set_template(figure: Figure) -> None:
 
 def _follow_template(layout: go.Layout, template: go.layout.Template) -> None:
     recolour(layout.figure, dark=is_dark(template.to_plotly_json()))
-
-
-def as_figure(
-    draw: Callable[Arguments, Chart], *, checks_keywords: bool = True
-) -> Callable[Arguments, Figure]:
-    """Return the function of `reporting.charts` that returns the chart of `draw` as a figure."""
-    explaining = opens_paths(explains_keywords(draw) if checks_keywords else draw)
-
-    @wraps(draw)
-    def figure(*arguments: Arguments.args, **options: Arguments.kwargs) -> Figure:
-        return figure_of(explaining(*arguments, **options))
-
-    figure.__module__ = "foundation_lab.reporting.charts"  # where pickle looks for it
-    figure.__signature__ = signature(draw).replace(return_annotation="go.Figure")  # type: ignore[attr-defined]
-    return figure

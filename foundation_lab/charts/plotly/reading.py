@@ -115,7 +115,7 @@ class _Reader:
                     yield replace(band, name=name, panel=number, in_legend=is_listed)
                     is_listed = False
                 previous[number] = trace
-            yield replace(mark, name=name, panel=number, in_legend=is_listed)
+            yield replace(mark, name=name, panel=number, in_legend=is_listed, **_tooltips(trace))
 
     def guides(self) -> Iterator[Guide]:
         for shape in self._layout.get("shapes", ()):
@@ -303,6 +303,18 @@ def _scale_of(value: object) -> ScaleName:
     if isinstance(value, str):
         return "date" if _DATE.match(value) else "category"
     return "date" if isinstance(value, np.datetime64 | date) else "linear"
+
+
+def _tooltips(trace: Attributes) -> Attributes:
+    """Return the fields of a mark that make up its tooltips."""
+    if trace["type"] == "heatmap":
+        return {"cell_texts": [_texts(row) for row in trace.get("hovertext", ())]}
+    template, count = trace.get("hovertemplate", "%{y}"), len(trace["x"])
+    texts = _texts(trace.get("hovertext", trace.get("text", ())), count)
+    has_values = "%{x" in template or "%{y" in template
+    if trace.get("hoverinfo") == "skip":
+        return {"shows_values": False}
+    return {"texts": texts if len(texts) == count else (), "shows_values": has_values or not texts}
 
 
 def _series(trace: Attributes, x: Values, y: Values, colour: str) -> Line | Points:

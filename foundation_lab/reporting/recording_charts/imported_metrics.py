@@ -38,7 +38,7 @@ _LONGEST_NAME: Final = 100
 _SCALES: Final = {"trillions": 1e12, "billions": 1e9, "millions": 1e6}
 
 
-def imported_metrics(recording: Recording) -> list[Chart]:
+def imported_metrics(recording: Recording, *, wall_clock: bool | None = None) -> list[Chart]:
     """Return a chart for each of the first metrics by name, except for buckets of histograms."""
     if SAMPLE not in recording.counts:
         return []
@@ -51,12 +51,13 @@ def imported_metrics(recording: Recording) -> list[Chart]:
     notes = []
     if len(names) > MOST_METRICS:
         notes.append(f"{MOST_METRICS} of {len(names):,} metrics are shown")
+    timeline = Timeline(recording, wall_clock=wall_clock)
     return [
-        _chart(recording, name, samples.filter(metric=name), notes) for name in names[:MOST_METRICS]
+        _chart(timeline, name, samples.filter(metric=name), notes) for name in names[:MOST_METRICS]
     ]
 
 
-def _chart(recording: Recording, name: str, samples: pl.DataFrame, notes: list[str]) -> Chart:
+def _chart(timeline: Timeline, name: str, samples: pl.DataFrame, notes: list[str]) -> Chart:
     value, unit = pl.col("value"), "value"
     if samples.select(IS_COUNTER.all()).item():
         samples = samples.with_columns(value=RATE)
@@ -67,9 +68,9 @@ def _chart(recording: Recording, name: str, samples: pl.DataFrame, notes: list[s
         samples, unit = samples.with_columns(value / _SCALES[scale]), f"{unit}, in {scale}"
     sizes = known.group_by("labels").agg(value.max()).sort("value", "labels")
     shown = sizes["labels"].tail(len(SERIES_COLOURS)).sort()
-    timeline = Timeline(recording, wall_clock=False)
     canvas = Canvas(shortened(name, _LONGEST_NAME), timeline, Axis(unit), most_points=_POINTS)
-    legends = row_labels([each or name for each in _legends(shown, recording.facts)], _LONGEST_NAME)
+    names = [each or name for each in _legends(shown, timeline.recording.facts)]
+    legends = row_labels(names, _LONGEST_NAME)
     for text, legend, colour in zip(shown, legends, SERIES_COLOURS, strict=False):
         own = _with_gaps(samples.filter(labels=text).select("time", "value"))
         times, values = timeline.at(own["time"]), own["value"].to_numpy()

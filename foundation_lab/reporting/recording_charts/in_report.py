@@ -12,11 +12,8 @@ from foundation_lab.telemetry.events.queue import Published
 from foundation_lab.telemetry.events.simpy import is_simpy_model
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
-
     from foundation_lab.charts.drawing.chart import Chart
     from foundation_lab.recording.recording import Recording
-    from foundation_lab.telemetry.metrics import Metric
 
 
 class ChartOfRecording(Protocol):
@@ -39,18 +36,15 @@ CHARTS: dict[str, ChartOfRecording] = {
 """The charts of every report in order, by the names of their sections."""
 
 
-def charts_in_report(recording: Recording, metrics: Sequence[Metric]) -> dict[str, Chart]:
-    """Return the usual charts that have data, then those of declared and of imported metrics."""
+def charts_in_report(recording: Recording, *, wall_clock: bool | None = None) -> dict[str, Chart]:
+    """Return the usual charts that have data, then those of imported metrics."""
     usual = {} if is_simpy_model(recording.counts) else dict(CHARTS)  # it has its own view
     if len(recording) > MOST_SORTED_EVENTS:
         usual.pop("utilisation", None)
     if Published.event_name not in recording.counts:  # it would repeat the utilisation
         usual.pop("queue_depth", None)
-    # The report labels the timeline itself, so the charts need no dates.
-    charts = {name: draw(recording, wall_clock=False) for name, draw in usual.items()}
+    charts = {name: draw(recording, wall_clock=wall_clock) for name, draw in usual.items()}
     charts = {name: chart for name, chart in charts.items() if chart.marks}
-    for number, metric in enumerate(metrics):
-        charts[f"metric_{number}"] = timelines.metric(recording, metric, wall_clock=False)
-    for number, chart in enumerate(imported_metrics(recording)):
+    for number, chart in enumerate(imported_metrics(recording, wall_clock=wall_clock)):
         charts[f"imported_{number}"] = chart
     return charts

@@ -24,7 +24,7 @@ def own_metrics(request: Request) -> Iterator[Section]:
     for number, metric in enumerate(request.metrics):
         from foundation_lab.reporting.recording_charts import timelines
 
-        chart = timelines.metric(request.run, metric, wall_clock=False)
+        chart = timelines.metric(request.run, metric, wall_clock=bool(request.clock.start))
         yield _of_chart(f"metric-{number}", chart, request)
 
 
@@ -96,7 +96,7 @@ def _of_components(request: Request) -> Iterator[Section]:
 
     if (resources := resources_of(request.run)) is not None:
         yield _of_view("resources-over-time", resources.title, resources)
-    charts = charts_in_report(request.run, ())
+    charts = charts_in_report(request.run, wall_clock=bool(request.clock.start))
     # The chart of faults and alerts comes last, because the others show them too.
     for name in sorted(charts, key=lambda name: name == "incidents"):
         yield _of_chart(name.replace("_", "-"), charts[name], request)
@@ -107,12 +107,10 @@ def _of_view(anchor: str, title: str, view: Graphic) -> Section:
 
 
 def _of_chart(name: str, chart: Chart, request: Request) -> Section:
-    """Return a chart on the page's clock, with the incidents that the page lists."""
-    from foundation_lab.charts.page.inline import inline
+    """Return a chart with the incidents that the page lists."""
+    from foundation_lab.charts.drawing.incidents import with_periods
 
-    content: Block = Paragraph(["there is no data"])
+    blocks: list[Block] = [Paragraph(["there is no data"])]
     if chart.marks:
-        period, incidents = request.run._extent, request.evidence.incidents
-        content = Figure(lambda: inline(chart, period, request.clock, incidents))
-    blocks = [Paragraph([chart.subtitle], Role.FOOTER), content]
+        blocks = [Figure(lambda: with_periods(chart, "incident", request.evidence.incidents))]
     return Section(chart.title, blocks, anchor=f"chart-{name}")

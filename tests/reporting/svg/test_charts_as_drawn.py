@@ -8,9 +8,8 @@ import polars as pl
 import pytest
 
 from foundation_lab import analytics
-from foundation_lab.charts.plotly.figure import as_figure
 from foundation_lab.reporting import charts
-from foundation_lab.reporting.recording_charts import line_charts, timelines
+from foundation_lab.reporting.recording_charts import line_charts
 from foundation_lab.reporting.recording_charts.in_report import CHARTS
 from tests.reporting.drawn import InReport, Picture, assert_near, box
 from tests.reporting.pages import render
@@ -18,7 +17,7 @@ from tests.reporting.svg.recorded import RECORDING
 from tests.reporting.worlds import checkout_under_outage
 
 
-@pytest.fixture(params=[Picture, lambda chart: InReport(chart, (0, 10))], ids=["picture", "report"])
+@pytest.fixture(params=[Picture, InReport], ids=["picture", "report"])
 def draw(request):
     return request.param
 
@@ -36,17 +35,15 @@ def test_band_of_a_fault_spans_its_time(draw):
 def test_alerts_stand_where_they_fire_and_end():
     shop, noon = checkout_under_outage(), 12 * 60
     chart = line_charts.latency(shop)
-    for drawn in (Picture(chart), InReport(chart, shop.horizon, shop.clock)):
+    for drawn in (Picture(chart), InReport(chart)):
         fired, resolved = drawn.alerts()
         assert_near([each - noon for each in fired], [16.5, 2500 / 60, 3400 / 60])
         assert_near([each - noon for each in resolved], [27, 47])
     assert "alert fires: errors, slow" in drawn.legend
 
 
-def test_report_names_faults_and_the_periods_of_spans():
-    assert "fault on: db slowdown" in InReport(line_charts.latency(RECORDING), (0, 10)).legend
-    spans = InReport(timelines.incidents(RECORDING), (0, 10))
-    assert spans.tooltips("fault") == [f"fault: {RECORDING.clock.period(2, 5)}"]
+def test_report_names_faults():
+    assert "fault on: db slowdown" in InReport(line_charts.latency(RECORDING)).legend
 
 
 def test_heat_map_has_slow_calls_above_fast_ones_and_one_scale_for_all_groups():
@@ -75,13 +72,13 @@ def chart_of_the_recipe():
 def test_chart_added_by_the_recipe_is_right_everywhere(monkeypatch):
     slowest = chart_of_the_recipe()
     expected = [(1, 0.002), (3, 0.5), (4, 3), (8, 0.04)]
-    figure = as_figure(slowest)(RECORDING)
+    figure = charts.as_figure(slowest)(RECORDING)
     (trace,) = figure.data
     assert sorted(zip(trace.x, trace.y, strict=True)) == expected
     assert (trace.mode, figure.layout.yaxis.type) == ("markers", "log")
     monkeypatch.setitem(CHARTS, "slowest", slowest)
     section = re.search(
-        r'<section id="chart-slowest">(.*?)</section>', render(RECORDING), re.DOTALL
+        r'<section id="chart-slowest"[^>]*>(.*?)</section>', render(RECORDING), re.DOTALL
     )
     for drawn in (Picture(figure.svg()), InReport(section[1])):
         assert_near(sorted(drawn.markers("request")), expected, within=1e-5)

@@ -283,24 +283,6 @@ def test_names_with_a_meaning_elsewhere_are_ordinary_names(draw):
     assert_near(drawn.shapes("alert fires"), [[(1, 3), (2, 4)]])
 
 
-def test_tooltip_of_the_report_has_the_value_of_each_mark_along_the_axis():
-    chart = chart_of(
-        Line("line", [0, 1, 2], [5, 6, 7]),
-        Steps("steps", [1, 8], [3, 4]),
-        Bars("lower", [2.5, 7.5], [1, 2]),
-        Bars("upper", [2.5, 7.5], [8, 9]),
-        Points("points", [7.01, 7.02], [30, 20], unit="ms"),
-        x=Axis(range=(0, 10)),
-    )
-    drawn = InReport(chart)
-    (values,), positions = drawn.data["values"], drawn.data["clock"]
-    assert [name for name, _ in values] == ["line", "steps", "lower", "upper", "points, highest"]
-    early, late = ([own[positions.index(x)] for _, own in values] for x in ("0.7", "7"))
-    np.testing.assert_equal(early, [6, np.nan, 1, 8, np.nan])
-    np.testing.assert_equal(late, [np.nan, 3, 2, 9, 30])
-    assert drawn.tooltips("points") == ["points: 30 ms", "points: 20 ms"]
-
-
 def test_report_labels_each_horizontal_axis_of_panels_that_share_none():
     canvas = Canvas("Title", headings=["upper", "lower"])
     canvas.set_axes(1, x=Axis(scale="log"))
@@ -310,7 +292,7 @@ def test_report_labels_each_horizontal_axis_of_panels_that_share_none():
     drawn = InReport(canvas.finish())
     assert_near(drawn.shapes("m", 1), [[(1, 1), (400, 2)]])
     assert drawn.labels("x", 0) != drawn.labels("x", 1)
-    assert not drawn.data
+    assert not drawn.data["zoom"]
 
 
 @pytest.mark.parametrize(("count", "marked"), [(5, [0, 2, 3, 4]), (100, [0])])

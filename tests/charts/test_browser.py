@@ -1,0 +1,211 @@
+"""Charts in Chromium, on a phone with a touch screen and a dark theme. All tests share one page."""
+
+from dataclasses import replace
+
+import numpy as np
+import pytest
+
+from foundation_lab.charts import palette
+from foundation_lab.charts.drawing.canvas import Canvas
+from foundation_lab.charts.drawing.chart import Axis, RunTime
+from foundation_lab.charts.drawing.marks import Line, Request
+from foundation_lab.charts.page.graphic import graphic_of
+from foundation_lab.charts.shapes.dots import Column, Dots, dots
+from foundation_lab.charts.shapes.grid import Row, Strips, grid
+from foundation_lab.charts.shapes.time import time_of
+from foundation_lab.documents.blocks import Figure, Section
+from foundation_lab.documents.page import render
+from foundation_lab.units.clock import Clock
+from foundation_lab.units.values import PER_SECOND, SECONDS, Formatter
+from tests.reporting.chromium import CHROMIUM, FLAGS, FLAWS, NEEDS_CHROMIUM
+
+pytestmark = NEEDS_CHROMIUM
+
+WIDTH = 390
+CLOCK = Clock(None, 100)
+NAMES = [f"customer_facing_mobile_application_for_the_region_{n:02}" for n in range(20)]
+
+
+def latency(end=100):
+    """Return a line that has the value n ms, and the request ``r-n``, at n seconds."""
+    x = Axis("time (s)", range=(0, end), time=RunTime(CLOCK, 0, end))
+    times = np.arange(0, end + 1, 10)
+    requests = [Request(f"r-{n}", f"lab.plot(run, request='r-{n}')") for n in times]
+    canvas = Canvas("Latency", x, Axis("latency (ms)"))
+    canvas.add(Line("p99", times, times, requests=requests))
+    return canvas.finish()
+
+
+def strips():
+    values = np.arange(1, 21).repeat(10).reshape(20, 10).astype(float)
+    panels = [Strips(f"load {n}", PER_SECOND, NAMES, range(0, 101, 10), values) for n in range(5)]
+    write = Formatter(CLOCK)
+    return grid("Strips", time_of(write, (0, 100)), (0, 100), [Row("streams", panels)], write)
+
+
+def estimates():
+    points = [Dots("", range(4), [0.1, 0.2, 0.3, 0.4])]
+    return dots(
+        "Dots", NAMES[:4], [Column(name, SECONDS, points) for name in ("p50", "p95", "p99")]
+    )
+
+
+@pytest.fixture(scope="module")
+def phone():
+    with pytest.importorskip("playwright.sync_api").sync_playwright() as playwright:
+        browser = playwright.chromium.launch(executable_path=CHROMIUM, args=FLAGS)
+        size = {"width": WIDTH, "height": 800}
+        yield browser.new_page(offline=True, viewport=size, has_touch=True, color_scheme="dark")
+
+
+@pytest.fixture(scope="module")
+def document(tmp_path_factory):
+    charts = {"line": latency(), "half": latency(50), "strips": strips(), "dots": estimates()}
+    sections = [
+        Section(name, [Figure(lambda chart=chart: chart)], anchor=name)
+        for name, chart in charts.items()
+    ]
+    path = tmp_path_factory.mktemp("charts") / "charts.html"
+    path.write_text(render("Charts", sections, "test"), encoding="utf-8")
+    return path.as_uri()
+
+
+@pytest.fixture
+def page(phone, document):
+    problems = []
+    phone.on("pageerror", lambda error: problems.append(error.message))
+    phone.goto(document)
+    yield phone
+    assert problems == []
+
+
+def panel_of(page, anchor):
+    return page.locator(f"#{anchor} .panel").first
+
+
+def point_in(panel, across, down=0.5):
+    panel.scroll_into_view_if_needed()
+    box = panel.bounding_box()
+    return box["x"] + across * box["width"], box["y"] + down * box["height"]
+
+
+def tooltip(page):
+    return page.locator("output").inner_text().splitlines()
+
+
+def seconds_shown(page, anchor, length):
+    return panel_of(page, anchor).evaluate(
+        """(panel, length) => {
+          const outer = panel.getBoundingClientRect();
+          const inner = panel.querySelector(".zoom > div").getBoundingClientRect();
+          return [outer.left, outer.right].map((x) => length * (x - inner.left) / inner.width);
+        }""",
+        length,
+    )
+
+
+@pytest.mark.parametrize(("width", "media"), [(WIDTH, "screen"), (700, "print"), (1200, "screen")])
+def test_nothing_is_cut_off_or_overprinted(page, width, media):
+    page.set_viewport_size({"width": width, "height": 800})
+    page.emulate_media(media=media)
+    flaws = page.evaluate(FLAWS)
+    page.set_viewport_size({"width": WIDTH, "height": 800})
+    page.emulate_media(media="screen")
+    assert flaws == []
+
+
+def test_each_wrapped_panel_shows_the_ends_of_long_names(page):
+    whole_ends = "(all) => all.filter((e) => e.checkVisibility() && e.scrollWidth <= e.clientWidth)"
+    ends = page.locator("#strips .scale u").evaluate_all(f"{whole_ends}.map((e) => e.textContent)")
+    assert [end[-2:] for end in ends] == [name[-2:] for name in NAMES] * 5
+
+
+@pytest.mark.parametrize(("across", "time"), [(0.02, 0), (0.52, 50), (0.98, 100)])
+def test_tap_shows_the_values_beside_the_finger_and_on_the_screen(page, across, time):
+    x, y = point_in(panel_of(page, "line"), across)
+    page.touchscreen.tap(x, y)
+    assert tooltip(page)[:2] == [f"{time} s", f"p99: {time} ms"]
+    box = page.locator("output").bounding_box()
+    assert 0 <= box["x"] <= box["x"] + box["width"] <= WIDTH
+    assert not (0 < x - box["x"] < box["width"] and 0 < y - box["y"] < box["height"])
+    page.locator("h1").tap()
+    assert page.locator("output").count() == 0
+
+
+def test_pointer_finds_the_row_of_a_heat_map(page):
+    page.mouse.move(*point_in(panel_of(page, "strips"), 0.65, 6.5 / 20))
+    window, row = tooltip(page)
+    assert (window, row[-7:]) == ("60–70 s", "06: 7/s")
+
+
+@pytest.mark.parametrize(("anchor", "rows"), [("strips", 20), ("dots", 4)])
+def test_keyboard_reaches_every_row(page, anchor, rows):
+    panel, seen = page.locator(f"#{anchor} .panel").last, []
+    for _ in range(rows + 1):
+        panel.press("ArrowDown")
+        seen.append(" ".join(tooltip(page)))
+    assert len(set(seen)) == rows
+    assert all(f"{n:02}" in text for n, text in enumerate(seen[:rows]))
+
+
+@pytest.mark.parametrize("way", ["click", "tap", "keyboard"])
+def test_request_is_pinned_with_its_code_and_announced(page, way):
+    page.evaluate(
+        "document.body.addEventListener('fl-request', (e) => { window.id = e.detail.id })"
+    )
+    panel = panel_of(page, "line")
+    if way == "keyboard":
+        for key in ("End", "ArrowLeft", "ArrowLeft", "Enter"):
+            panel.press(key)
+    else:
+        (page.mouse.click if way == "click" else page.touchscreen.tap)(*point_in(panel, 0.8))
+    page.mouse.move(*point_in(panel, 0.1))
+    page.locator("output code").click()
+    assert page.evaluate("getSelection().toString()").strip() == "lab.plot(run, request='r-80')"
+    assert page.evaluate("window.id") == "r-80"
+    panel.press("Escape")
+    assert page.locator("output").count() == 0
+
+
+def test_finger_zooms_all_charts_over_time_to_the_same_seconds(page):
+    panel, session = panel_of(page, "line"), page.context.new_cdp_session(page)
+    for kind, across in (("Start", 0.2), ("Move", 0.3), ("Move", 0.4), ("End", None)):
+        points = [] if across is None else [dict(zip("xy", point_in(panel, across), strict=True))]
+        session.send("Input.dispatchTouchEvent", {"type": f"touch{kind}", "touchPoints": points})
+    page.locator("#line").get_by_role("button").wait_for()
+    for anchor, length in (("line", 100), ("half", 50), ("strips", 100)):
+        assert seconds_shown(page, anchor, length) == pytest.approx([20, 40], abs=0.5)
+    labels = page.locator("#half .axis span").all_inner_texts()
+    assert len(labels) > 1
+    assert all(20 <= float(label.removesuffix(" s")) <= 40 for label in labels)
+    assert seconds_shown(page, "dots", 1) == [0, 1]
+    page.locator("#strips").get_by_role("button").tap()
+    assert seconds_shown(page, "half", 50) == [0, 50]
+
+
+def test_keyboard_zooms_around_the_selected_point(page):
+    for key in ("End", "ArrowLeft", "ArrowLeft", "ArrowLeft", "+"):
+        panel_of(page, "line").press(key)
+    assert seconds_shown(page, "strips", 100) == pytest.approx([45, 95], abs=0.5)
+    panel_of(page, "line").press("Home")
+    assert tooltip(page)[0] == "50 s"
+
+
+def luminance(colour):
+    channels = np.array(colour.removeprefix("rgb(").removesuffix(")").split(","), float) / 255
+    linear = np.where(channels <= 0.04045, channels / 12.92, ((channels + 0.055) / 1.055) ** 2.4)
+    return linear @ [0.2126, 0.7152, 0.0722]
+
+
+def test_lines_stand_out_in_a_dark_notebook(phone):
+    chart = latency()
+    colours = [*palette.SERIES_COLOURS, *palette.ordered_colours(9)]
+    chart = replace(chart, marks=[replace(chart.marks[0], colour=each) for each in colours])
+    phone.goto("about:blank")
+    phone.set_content(f'<body style="color:#fff">{graphic_of(chart).output()}</body>')
+    ground = phone.locator(".panel").evaluate("(e) => getComputedStyle(e).backgroundColor")
+    lines = phone.locator(".mark path").evaluate_all(
+        "(a) => a.map((e) => getComputedStyle(e).stroke)"
+    )
+    assert len(lines) == len(colours)
+    assert min((luminance(each) + 0.05) / (luminance(ground) + 0.05) for each in lines) >= 3

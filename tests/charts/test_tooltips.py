@@ -1,0 +1,119 @@
+"""What the tooltips of a page say, for each kind of mark."""
+
+import numpy as np
+import pytest
+
+from foundation_lab.charts.drawing.canvas import Canvas
+from foundation_lab.charts.drawing.chart import Axis, RunTime
+from foundation_lab.charts.drawing.labels import split_at_difference
+from foundation_lab.charts.drawing.marks import Bars, Heat, Intervals, Line, Points, Request, Steps
+from foundation_lab.charts.page.graphic import graphic_of
+from foundation_lab.charts.palette import BLUE, RED
+from foundation_lab.charts.plotly.figure import chart_of, figure_of
+from foundation_lab.units.clock import Clock
+
+TIME = Axis("time (s)", range=(0, 10), time=RunTime(Clock(None, 10), 0, 10))
+ROWS = Axis(scale="category", is_reversed=True)
+
+
+def chart(*marks, x=TIME, y=None, **options):
+    canvas = Canvas("Title", x, y or Axis(), **options)
+    for mark in marks:
+        canvas.add(mark)
+    return canvas.finish()
+
+
+def tooltips(drawn, panel=0):
+    """Return the heading and the lines of each tooltip, track by track."""
+    data = graphic_of(drawn).data
+    lists, found = data["lists"], []
+    for track in data["tracks"][panel]:
+        for n, heading in enumerate(lists[track["headings"]]):
+            texts = [(name, lists[column][n]) for name, column in track["lines"]]
+            found.append([heading, *(f"{name}: {t}" if name else t for name, t in texts if t)])
+    return found
+
+
+def test_lines_and_steps_are_listed_together_and_only_where_they_have_a_value():
+    line = Line("p99", [1, 2, 3], [0.05, np.nan, 7], unit="s")
+    steps = Steps("capacity", [2, 8], [3, 4], unit="slots")
+    assert tooltips(chart(line, steps)) == [
+        ["1 s", "p99: 50 ms"],
+        ["2 s", "capacity: 3 slots"],
+        ["3 s", "p99: 7 s", "capacity: 3 slots"],
+        ["8 s", "capacity: 4 slots"],
+    ]
+
+
+def test_stacked_bars_have_their_own_lengths_and_the_unit_of_their_axis():
+    bars = Bars("ok", [2.5, 7.5], [1, 2], width=5), Bars("error", [2.5, 7.5], [8, 9], width=5)
+    assert tooltips(chart(*bars, y=Axis("work (MB)"))) == [
+        ["0–5 s", "ok: 1 MB", "error: 8 MB"],
+        ["5–10 s", "ok: 2 MB", "error: 9 MB"],
+    ]
+
+
+def test_line_with_two_corners_for_each_window_has_one_tooltip_for_each():
+    line = Line("errors", [0, 5, 5, 10], [0.1, 0.1, 0.5, 0.5], unit="share")
+    assert tooltips(chart(line)) == [["0–5 s", "errors: 10 %"], ["5–10 s", "errors: 50 %"]]
+
+
+def test_times_are_on_the_clock_of_the_run():
+    x = Axis(range=(0, 600), time=RunTime(Clock.of("2026-03-02T12:00:00", 600), 0, 600))
+    assert tooltips(chart(Line("a", [60, 300], [1, 2]), x=x))[1] == ["12:05:00", "a: 2"]
+    span = Bars("open", ["db"], [60], is_horizontal=True, starts=[300])
+    ((row, text),) = tooltips(chart(span, x=x, y=ROWS))
+    assert (row, "12:05:00" in text, "12:06:00" in text) == ("db", True, True)
+
+
+def test_row_lists_its_dots_with_their_intervals():
+    before = Points("before", [20, 30], ["web", "db"], x_intervals=Intervals([10, 30], [40, 30]))
+    after = Points("after", [25], ["web"])
+    assert tooltips(chart(before, after, x=Axis("p99 (ms)"), y=ROWS)) == [
+        ["web", "before: 20 ms [10 ms, 40 ms]\nafter: 25 ms"],
+        ["db", "before: 30 ms"],
+    ]
+
+
+def test_cells_of_a_heat_map_name_their_row_and_their_window():
+    heat = Heat("calls", [0, 5, 10], ["a", "b"], [[1, 2], [np.nan, 4]], [(0, BLUE), (1, RED)])
+    assert tooltips(chart(heat, y=ROWS)) == [
+        ["0–5 s", "a: 1 calls"],
+        ["5–10 s", "a: 2 calls"],
+        ["0–5 s"],
+        ["5–10 s", "b: 4 calls"],
+    ]
+
+
+@pytest.mark.parametrize("kind", [Line, Points])
+def test_many_points_have_few_tooltips_and_each_is_a_real_point(kind):
+    times = np.arange(1, 1_000) / 100
+    values = np.where(times == 7.77, 500, 1)
+    found = tooltips(chart(kind("a", times, values)))
+    assert len(found) <= 200
+    assert ["7.77 s", "a: 500"] in found
+    assert sum(text == "a: 500" for _, text in found) == 1
+
+
+def test_thinning_keeps_each_request_with_its_point():
+    requests = [Request(f"r{n}", f"show('r{n}')") for n in range(100)]
+    points = Points("a", np.arange(100) / 10, np.arange(100) ** 2, requests=requests)
+    (mark,) = chart(points, most_points=10).marks
+    assert [each.id for each in mark.requests] == [f"r{round(10 * x)}" for x in mark.x]
+
+
+def test_edited_figure_keeps_its_headings_its_tooltips_and_its_linked_zoom():
+    line = Line("a", [1, 2], [3, 4], texts=["one", "two"], shows_values=False, panel=1)
+    original = chart(line, headings=["upper", "lower"])
+    edited = chart_of(figure_of(original).update_layout(title="Mine"))
+    assert tooltips(edited, 1) == tooltips(original, 1) == [["1 s", "a: one"], ["2 s", "a: two"]]
+    graphic = graphic_of(edited)
+    assert graphic.data["zoom"]["seconds"] == (0, 10)
+    assert "<small>upper</small>" in graphic.body
+    assert "<small>lower</small>" in graphic.body
+
+
+def test_names_are_split_where_they_begin_to_differ():
+    names = ["customer_facing_ios · a", "customer_facing_ios · b", "customer_facing_web · a", "db"]
+    ends = [end for _, end in split_at_difference(names)]
+    assert ends == ["ios · a", "ios · b", "web · a", ""]
