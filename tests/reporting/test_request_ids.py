@@ -11,7 +11,7 @@ import foundation_lab as fl
 from foundation_lab import lab
 from foundation_lab.charts.drawing.canvas import MAX_POINTS
 from tests.analytics import kinds
-from tests.reporting.overview.models import depot_run
+from tests.analytics.overview.models import depot_run
 
 
 def probes(arrivals, until=60):

@@ -51,8 +51,9 @@ def overview(
 
     The headline lists each missed objective. The table has each limit and its verdict in the cell
     that it limits. The grid has the load, error rate, latency and work in flight of each stream,
-    and the utilisation, wait and queue length of each resource. With more than 16 rows, it is a
-    heat map. Nothing is ranked, tested or rerun.
+    and the utilisation, wait, queue length and capacity of each resource. Replica sets, caches and
+    circuit breakers have rows too. With more than 16 rows, it uses heat maps. Nothing is ranked,
+    tested or rerun.
 
     Args:
         data: A recording, the path of a saved run or a log, a dataframe of requests, a dict of
@@ -73,11 +74,20 @@ def overview(
           at the end of the period. It is null for a log, which has no rows for such work.
         - `resources`: `run`, `resource`, `utilisation`, `mean_wait` and `mean_queue`, as in
           `analytics.resource_usage`. A SimPy store also has `mean_item_wait`, its time in store,
-          and `mean_level`.
-        - `series`: `run`, `kind` (``stream`` or ``resource``), `name`, `metric`, `start`, `end` and
-          `value`. A stream has `arrivals` per second, `throughput`, `error_rate`, `p50`, `p99` and
-          the mean `in_flight`. Throughput belongs to the window in which work ended, and outcomes
-          to that in which it started.
+          and `mean_level`. `min_capacity`, `mean_capacity` and `max_capacity` describe the slots
+          that requests could get, of which a service that is down has none.
+        - `series`: `run`, `kind`, `name`, `metric`, `start`, `end` and `value`. The metrics of
+          each kind are:
+
+          - ``stream``: `arrivals` per second, `throughput`, `error_rate`, `p50`, `p99` and the mean
+            `in_flight`. Throughput belongs to the window in which work ended, and outcomes to that
+            in which it started.
+          - ``resource``: as above, without the lowest and the highest capacity
+          - ``replica_set``: `mean_ready` and `mean_desired` replicas, and their `mean_capacity`
+          - ``cache``: `hit_ratio`, and `lookups` per second
+          - ``breaker``: the shares of time `open` and `half_open`, and calls `rejected` per second
+          - ``balancer``: `mean_ejected` hosts, if it ever ejected one
+          - ``rate_limiter``: the `mean_rate_limit` of a client, once it was throttled
 
         A figure that work of unknown outcome leaves open is null, and has its bounds in further
         columns, such as `p99_at_least` and `p99_at_most`.

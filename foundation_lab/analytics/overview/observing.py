@@ -11,16 +11,18 @@ from foundation_lab.analytics.explore.query import Scope
 from foundation_lab.analytics.explore.replicates import small_enough
 from foundation_lab.analytics.explore.windows import Windows
 from foundation_lab.analytics.objectives.run_verdicts import verdict_table
+from foundation_lab.analytics.overview.components import component_tracks
 from foundation_lab.analytics.overview.faults import lanes_in
 from foundation_lab.analytics.overview.limits import Limits
 from foundation_lab.analytics.overview.pooling import summed_processes, tracks_of
 from foundation_lab.analytics.overview.runs import Run
-from foundation_lab.analytics.overview.tracks import resource_tracks, stream_tracks
+from foundation_lab.analytics.overview.tracks import stream_tracks
 from foundation_lab.analytics.overview.wording import problems_of
 from foundation_lab.analytics.usage.reading import is_too_large
 from foundation_lab.measures.periods import windows_between
 from foundation_lab.measures.study import Replicate, Study
 from foundation_lab.recording.entities.counts import process_counts
+from foundation_lab.recording.in_code import code_by_digest, code_for
 from foundation_lab.recording.recording import Recording
 
 if TYPE_CHECKING:
@@ -36,25 +38,27 @@ class Observed(NamedTuple):
 
 
 def observe_run(
-    source: Source, origin: float, windows: Windows, *, for_report: bool, runs: int = 1
+    source: Source, origin: float, windows: Windows, *, for_report: bool, runs: int | None = None
 ) -> Observed:
-    """Examine one of some `runs`, whose windows begin at `origin`."""
+    """Examine a run whose windows begin at `origin`. That of a sweep is one of so many `runs`."""
     (number, edges), limits = _edges(source.scope, origin, windows), Limits(source)
-    tracks = list(stream_tracks(source, edges, limits))
+    code = None
+    if isinstance(source.data, Recording) and runs is None:
+        code = code_by_digest(source.data) if for_report else code_for(source.data)
+    tracks = list(stream_tracks(source, edges, limits, code))
     run = Run(None, source.scope, number, edges, tracks, limits.verdicts, [], {}, [], [])
     if isinstance(recording := source.data, Recording):
         problems, verdicts = problems_of(recording.facts), verdict_table(recording)
-        if for_report and is_too_large(recording):
+        if omits := for_report and is_too_large(recording):
             problems.append("resources are left out of the overview of so large a run")
-        else:
-            tracks += resource_tracks(recording, edges, limits)
+        tracks += component_tracks(recording, edges, limits, with_resources=not omits)
         run = run._replace(
             problems=problems,
             processes=process_counts(recording, *source.scope.period),
             lanes=list(lanes_in(source)),
             cautions=verdicts.card.cautions if verdicts else [],
         )
-    return Observed(run, small_enough(source, windows_between(edges).tolist(), runs))
+    return Observed(run, small_enough(source, windows_between(edges).tolist(), runs or 1))
 
 
 def run_of(

@@ -7,6 +7,8 @@ from itertools import chain, zip_longest
 from statistics import fmean
 from typing import TYPE_CHECKING, Any, Final
 
+import numpy as np
+
 from foundation_lab.analytics.overview.tracks import Details, Failures, Track
 from foundation_lab.measures.measure import measure
 from foundation_lab.measures.metrics import COLUMNS, Metric
@@ -25,12 +27,12 @@ _IN_WINDOWS: Final = ("throughput", "error_rate", "p50", "p99")
 _ARRIVALS: Final = Metric(
     "arrivals", PER_SECOND, "load", lambda t: (t.count + t.cut_off.size) / t.seconds
 )
-_SUMMED: Final = {"requests", "withdrawn", "preempted", "rejected"}
-"""The counts of a resource. Its other figures are means across the seeds."""
+_SUMMED: Final = {"requests", "withdrawn", "preempted", "rejected", "hits", "lookups", "times_open"}
+"""The counts of components. Their other figures are extremes or means across the seeds."""
 
 
 def tracks_of(seeds: Sequence[Sequence[Track]], study: Study, edges: Numbers) -> Iterator[Track]:
-    """Yield the streams and then the resources of one setting, whose work is `study`."""
+    """Yield the streams and then the components of one setting, whose work is `study`."""
     by_name: dict[tuple[str, str], list[Track]] = {}
     for track in chain(*seeds):
         by_name.setdefault((track.kind, track.name), []).append(track)
@@ -99,7 +101,11 @@ def _pooled_details(seeds: Sequence[Details]) -> Details:
 def _total(name: str, seeds: Sequence[Any]) -> Any:
     known = [value for value in seeds if value is not None]
     if not known or not isinstance(known[0], int | float):
-        return next(iter(known), None)
+        return known[0] if len(set(known)) == 1 else None
+    if name.startswith("min_"):
+        return float(np.fmin.reduce(known))
+    if name.startswith("max_"):
+        return float(np.fmax.reduce(known))
     return sum(known) if name in _SUMMED else _mean(known)
 
 

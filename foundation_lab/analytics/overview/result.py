@@ -10,10 +10,9 @@ import polars as pl
 
 from foundation_lab.analytics.objectives.display import for_stdout
 from foundation_lab.analytics.overview import tables
-from foundation_lab.analytics.overview.figure import chart_of
-from foundation_lab.analytics.overview.grid import grid_of
-from foundation_lab.analytics.overview.tracks import OF_RESOURCES, OF_STORES, RESOURCE, STREAM
-from foundation_lab.analytics.overview.view import view_of
+from foundation_lab.analytics.overview.chart import chart_of
+from foundation_lab.analytics.overview.components import OF_RESOURCES, OF_STORES
+from foundation_lab.analytics.overview.kinds import KINDS, RESOURCE, STREAM
 from foundation_lab.analytics.runs import RUN
 from foundation_lab.documents.blocks import Figure, Section
 from foundation_lab.documents.result import Result
@@ -25,10 +24,11 @@ if TYPE_CHECKING:
 
     from foundation_lab.analytics.overview.runs import Runs
     from foundation_lab.charts.drawing.chart import Chart
+    from foundation_lab.charts.page.graphic import Graphic
     from foundation_lab.documents.blocks import Block
     from foundation_lab.documents.card import Card
-    from foundation_lab.documents.view import View
 
+_OF_CAPACITY: Final = ("min_capacity", "mean_capacity", "max_capacity")
 _SERIES: Final[dict[str, Any]] = {
     **dict.fromkeys(("kind", "name", "metric"), pl.String),
     **dict.fromkeys(("start", "end"), pl.List(pl.Float64)),
@@ -45,7 +45,7 @@ class Overview(Result):
     Attributes:
         frame: One row per run and stream.
         resources: One row per run and resource.
-        series: One row per run, stream or resource, metric and window.
+        series: One row per run, stream or component, metric and window.
     """
 
     frame: pl.DataFrame
@@ -60,9 +60,9 @@ class Overview(Result):
     def _of(cls, runs: Runs, card: Card, objectives: Card | None) -> Overview:
         of_streams = {
             name: pl.Int64 if unit == COUNT else pl.Float64
-            for name, (_, unit) in tables.STREAM_COLUMNS.items()
+            for name, (_, unit) in KINDS[STREAM].columns.items()
         }
-        of_resources = dict.fromkeys([*OF_RESOURCES, *OF_STORES], pl.Float64)
+        of_resources = dict.fromkeys([*OF_RESOURCES, *OF_STORES, *_OF_CAPACITY], pl.Float64)
         frames = _totals(runs, STREAM, of_streams), _totals(runs, RESOURCE, of_resources)
         return cls(*frames, _series(runs), _runs=runs, _card=card, _objectives=objectives)
 
@@ -75,18 +75,23 @@ class Overview(Result):
             objectives = Section("Other objectives", [tables.other_objectives(self._runs)])
         else:  # the overview's headline begins with theirs
             objectives = Section("Objectives", replace(self._objectives, headline="").blocks())
-        return [*self._card.blocks(), objectives, Figure(self._grid), *tables.details(self._runs)]
+        return [
+            *self._card.blocks(),
+            objectives,
+            Figure(self._graphic),
+            *tables.details(self._runs),
+        ]
 
     def _report(self) -> list[Section]:
         return [Section("", self._blocks(), anchor="overview")]
 
-    def _grid(self, page_period: tuple[float, float] | None = None) -> View:
-        return view_of(grid_of(self._runs), self._runs, page_period)
+    def _graphic(self) -> Graphic:
+        from foundation_lab.charts.page.graphic import graphic_of  # noqa: PLC0415  (slow to load)
+
+        return graphic_of(self._chart(), has_title=False)
 
     def _chart(self, *, title: str | None = None) -> Chart:
-        """Return the chart that `lab.plot` draws."""
-        chart = chart_of(grid_of(self._runs), self._runs)
-        return chart if title is None else replace(chart, title=str(title))
+        return chart_of(self._runs, self._title if title is None else str(title))
 
 
 def _totals(runs: Runs, kind: str, schema: Mapping[str, Any]) -> pl.DataFrame:

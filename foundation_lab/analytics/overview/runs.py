@@ -28,7 +28,7 @@ class Run(NamedTuple):
         scope: Its period, and the formatter for its values.
         first_window: The number of windows of other runs before its first one.
         edges: The start of each of its windows, and the end of the last.
-        tracks: Its streams, followed by its resources.
+        tracks: Its streams, followed by its components.
         verdicts: Its objectives. Those of a sweep have a table of their own.
         problems: Clauses on its defects and missing data.
         processes: The counts of each process function of a SimPy model.
@@ -88,7 +88,7 @@ class Runs(NamedTuple):
         return write
 
     def by_name(self, kind: str) -> dict[str, list[tuple[Run, Track]]]:
-        """Return the streams or the resources in their own order, each with its runs."""
+        """Return the tracks of one kind in their own order, each with its runs."""
         found: dict[str, list[tuple[Run, Track]]] = {}
         for run in self.every:
             for track in run.tracks:

@@ -10,52 +10,30 @@ import numpy as np
 
 from foundation_lab.analytics.objectives.verdicts import label_of
 from foundation_lab.analytics.overview.faults import period_text
-from foundation_lab.analytics.overview.tracks import RESOURCE, STREAM
+from foundation_lab.analytics.overview.kinds import KINDS, RESOURCE, STREAM, noun_of
 from foundation_lab.documents.blocks import Section
 from foundation_lab.documents.cells import Cell, Phrase, Remarked, Strong
 from foundation_lab.documents.table import Column, Table
-from foundation_lab.measures.metrics import COLUMNS, METRICS
 from foundation_lab.prose import plain
 from foundation_lab.units.formatting import first_few
-from foundation_lab.units.values import COUNT, NUMBER, SECONDS, SHARE, TEXT
+from foundation_lab.units.values import COUNT, MISSING, NUMBER, SECONDS, SHARE, TEXT
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
+    from foundation_lab.analytics.overview.faults import Span
     from foundation_lab.analytics.overview.limits import Limit
     from foundation_lab.analytics.overview.runs import Run, Runs
     from foundation_lab.analytics.overview.tracks import Track
     from foundation_lab.units.values import Formatter
 
-STREAM_COLUMNS: Final = {
-    "count": ("count", COUNT),
-    **{
-        name: (METRICS[name].label, METRICS[name].unit)
-        for name in ("failed", "in_flight", *COLUMNS)
-    },
-}
-RESOURCE_COLUMNS: Final = {
-    "utilisation": ("utilisation", SHARE),
-    "mean_wait": ("mean wait", SECONDS),
-    "mean_queue": ("mean queue", NUMBER),
-    "mean_level": ("mean level", NUMBER),
-    "mean_item_wait": ("time in store", SECONDS),
-    "capacity": ("capacity", NUMBER),
-    "requests": ("requests", COUNT),
-    "withdrawn": ("left the queue", COUNT),
-    "preempted": ("preempted", COUNT),
-    "rejected": ("rejected", COUNT),
-}
-"""The heading and the unit of each column."""
-
-_COLUMNS: Final = {STREAM: STREAM_COLUMNS, RESOURCE: RESOURCE_COLUMNS}
 _MARKS: Final = {True: "✓", False: "✗"}
 
 _MOST_IN_REPORT: Final = 200
 """The rows of a table that a report displays. Its workbook has all."""
 
-_MOST_ERRORS: Final = 6
-"""An application can give each failure its own text. The rarer ones are not listed."""
+_MOST_LISTED: Final = 6
+"""The errors or periods in a cell. An application can give each failure its own text."""
 
 
 def of_streams(runs: Runs) -> Table:
@@ -86,7 +64,7 @@ def details(runs: Runs) -> list[Section]:
     """Return the exact peaks and the failures of the streams, and the tables of all else."""
     tables = {
         "Peaks and failures": _peaks(runs),
-        "Resources": _resources(runs),
+        **{KINDS[kind].title: _components(runs, kind) for kind in KINDS if kind != STREAM},
         "Processes": _processes(runs),
     }
     return [Section(title, [table]) for title, table in tables.items() if len(table)]
@@ -106,7 +84,7 @@ def _table(
 
 def _of_tracks(runs: Runs, kind: str, columns: Sequence[Column], sheet: str) -> Table:
     pairs = runs.rows(kind)
-    names = Column(kind, [track.name for _, track in pairs], TEXT)
+    names = Column(kind, [track.name for _, track in pairs], TEXT, noun_of(kind))
     return _table(runs, [run for run, _ in pairs], names, columns, sheet)
 
 
@@ -123,14 +101,60 @@ class _Unknown(Cell):
         return {"": None}
 
 
+@dataclass(frozen=True)
+class _Range(Cell):
+    """The lowest and the highest value of a level. A workbook has them in columns of their own."""
+
+    low: float
+    high: float
+
+    def text(self, write: Formatter, unit: str) -> str:
+        return MISSING if self.low == math.inf else write.bounds(self.low, self.high, unit)
+
+    def parts(self) -> dict[str, Any]:
+        return {}
+
+
+@dataclass(frozen=True)
+class _Periods(Cell):
+    """The times at which something held."""
+
+    spans: Sequence[Span]
+
+    def text(self, write: Formatter, unit: str) -> str:  # noqa: ARG002
+        texts = [period_text(start, end, write) for start, end in self.spans]
+        return Phrase(first_few(texts, _MOST_LISTED) if texts else "never")
+
+    def parts(self) -> dict[str, Any]:
+        first, last = (self.spans[0][0], self.spans[-1][1]) if self.spans else (None, None)
+        return {"start": first, "end": last}
+
+
 def _totals(runs: Runs, kind: str) -> list[Column]:
     """Return a column for each figure. One that applies to none of the rows is not displayed."""
-    columns = []
-    for name, (heading, unit) in _COLUMNS[kind].items():
-        cells = [_total(run, track, name, unit) for run, track in runs.rows(kind)]
-        applies = any(name not in track.inapplicable for _, track in runs.rows(kind))
+    columns, pairs = [], runs.rows(kind)
+    for name, (heading, unit) in KINDS[kind].columns.items():
+        if name in KINDS[kind].levels:
+            columns += _of_level([track for _, track in pairs], name, heading, unit)
+            continue
+        cells = [_total(run, track, name, unit) for run, track in pairs]
+        applies = any(name not in track.inapplicable for _, track in pairs)
         columns.append(Column(name, cells, unit, heading, is_displayed=applies))
     return columns
+
+
+def _of_level(tracks: Sequence[Track], name: str, heading: str, unit: str) -> list[Column]:
+    """Return the range of a level and, if it ever changed, its mean."""
+    lows, means, highs = (
+        [track.totals[f"{figure}_{name}"] for track in tracks] for figure in ("min", "mean", "max")
+    )
+    has_changed = any(low < high for low, high in zip(lows, highs, strict=True))
+    return [
+        Column(name, list(map(_Range, lows, highs)), unit, heading),
+        Column(f"mean_{name}", means, unit, f"mean {heading}", is_displayed=has_changed),
+        Column(f"min_{name}", lows, unit, is_displayed=False),
+        Column(f"max_{name}", highs, unit, is_displayed=False),
+    ]
 
 
 def _total(run: Run, track: Track, name: str, unit: str) -> object:
@@ -138,6 +162,8 @@ def _total(run: Run, track: Track, name: str, unit: str) -> object:
     if name in track.inapplicable:
         return None
     value = track.totals[name]
+    if name == "open_periods" and value is not None:
+        return _Periods(value)
     if name == "in_flight" and math.isnan(value):
         return _Unknown()
     limits = [limit for limit in _in_cells(track) if limit.metric == name]
@@ -148,7 +174,8 @@ def _total(run: Run, track: Track, name: str, unit: str) -> object:
 
 
 def _in_cells(track: Track) -> list[Limit]:
-    shown = {name: track.totals[name] for name in _COLUMNS[track.kind]}
+    kind = KINDS[track.kind]
+    shown = {name: track.totals[name] for name in kind.columns if name not in kind.levels}
     return [limit for limit in track.limits if limit.is_about(shown)]
 
 
@@ -162,18 +189,21 @@ def _in_time(run: Run, track: Track) -> str:
     return Phrase(", ".join(dict.fromkeys(shares)))
 
 
-def _resources(runs: Runs) -> Table:
-    table = _of_tracks(runs, RESOURCE, _totals(runs, RESOURCE), "overview resources")
-    return replace(table, notes=list(_on_resources(runs)))
+def _components(runs: Runs, kind: str) -> Table:
+    sheet = f"overview {KINDS[kind].title.lower()}"
+    notes = list(KINDS[kind].notes)
+    if runs.is_sweep:
+        notes.insert(0, "counts are sums over the seeds, ranges span them, and the rest are means")
+    if kind == RESOURCE:
+        notes += _on_resources(runs)
+    return replace(_of_tracks(runs, kind, _totals(runs, kind), sheet), notes=notes)
 
 
 def _on_resources(runs: Runs) -> Iterator[str]:
-    kinds = {track.totals["kind"] for _, track in runs.rows(RESOURCE)}
-    if runs.is_sweep:
-        yield "counts are sums over the seeds, and the other figures are means"
-    yield "capacity is taken at the end"
-    yield "requests include retries and redeliveries"
-    yield "waits exclude requests that were never served"
+    totals = [track.totals for _, track in runs.rows(RESOURCE)]
+    kinds = {each["kind"] for each in totals}
+    if any(each["min_capacity"] == 0 for each in totals):
+        yield "capacity is 0 while a service is down or scaled to zero"
     if "consumers" in kinds:
         yield "a message that is delayed or awaits redelivery is in flight, but is not queued"
     if "store" in kinds:
@@ -250,4 +280,4 @@ def _failures(track: Track, write: Formatter) -> str | None:
         f"{total:,} {error} ({period_text(first, last, write)})"
         for error, total, first, last in by_count
     ]
-    return Phrase(first_few(texts, _MOST_ERRORS))
+    return Phrase(first_few(texts, _MOST_LISTED))

@@ -1,9 +1,8 @@
-"""What an overview needs from a run's events: its resources, and the details of its streams."""
+"""A track is a row of an overview. This module reads those of streams from a run's events."""
 
 from __future__ import annotations
 
 from collections import defaultdict
-from dataclasses import replace
 from functools import cache
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
@@ -11,10 +10,9 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.analytics.named_series.grid import Grid
+from foundation_lab.analytics.overview.kinds import STREAM
 from foundation_lab.analytics.overview.limits import Limit, Limits
-from foundation_lab.analytics.queues.resource_usage import between_edges, existing
-from foundation_lab.analytics.usage.history import WITHOUT_SLOTS
-from foundation_lab.analytics.usage.reading import Usage
+from foundation_lab.charts.drawing.marks import Request
 from foundation_lab.charts.request_ids import KIND, tooltips_of
 from foundation_lab.measures.items import ROUNDING, State
 from foundation_lab.recording.recording import Recording
@@ -27,21 +25,8 @@ if TYPE_CHECKING:
     from foundation_lab.analytics.explore.subjects import Label, Subject
     from foundation_lab.analytics.stats.floats import Numbers
     from foundation_lab.measures.items import Items
+    from foundation_lab.recording.in_code import Code
     from foundation_lab.recording.work.kinds import Work
-
-STREAM: Final = "stream"
-RESOURCE: Final = "resource"
-
-OF_RESOURCES: Final = ("utilisation", "mean_wait", "mean_queue")
-OF_STORES: Final = ("mean_item_wait", "mean_level")
-"""The further metrics of a SimPy store."""
-
-_ONLY_FOR: Final = {
-    "mean_level": WITHOUT_SLOTS,
-    "mean_item_wait": ("store",),
-    "preempted": ("resource",),
-}
-"""The figures that only SimPy has, and the kinds of resource that have them."""
 
 _AFTER_THE_RUN: Final = {
     State.STUCK: "stuck",
@@ -67,21 +52,21 @@ class Details(NamedTuple):
     Attributes:
         failures: Its failures by error.
         peak: The most work in flight, and when it was first reached; ``None`` without durations.
-        slowest: The arguments of `lab.plot` for the slowest success, by the number of its window.
+        slowest: The slowest success, by the number of its window.
         label: What its durations are.
     """
 
     failures: Sequence[Failures]
     peak: tuple[int, float] | None
-    slowest: Mapping[int, str]
+    slowest: Mapping[int, Request]
     label: Label
 
 
 class Track(NamedTuple):
-    """One stream or resource in one run or setting.
+    """One stream or component in one run or setting.
 
     Attributes:
-        kind: `STREAM` or `RESOURCE`.
+        kind: One of the `KINDS`.
         name: Its name.
         totals: Its metrics over the whole period.
         windows: Its metrics in each window.
@@ -95,14 +80,19 @@ class Track(NamedTuple):
     name: str
     totals: Mapping[str, Any]
     windows: Mapping[str, Sequence[float]]
-    limits: Sequence[Limit]
+    limits: Sequence[Limit] = ()
     details: Details | None = None
     unfinished: Sequence[int] = ()
     inapplicable: Collection[str] = ()
 
 
-def stream_tracks(source: Source, edges: Numbers, limits: Limits) -> Iterator[Track]:
-    """Yield each stream of `lab.percentiles`, still without the metrics that `measure` gives."""
+def stream_tracks(
+    source: Source, edges: Numbers, limits: Limits, run: Code | None
+) -> Iterator[Track]:
+    """Yield each stream of `lab.percentiles`, still without the metrics that `measure` gives.
+
+    Only with the code for its `run` do its windows lead to their slowest requests.
+    """
     rows_by_group = cache(_rows_by_group)
     for subject in source.subjects:
         rows, work = _finished_rows(subject, rows_by_group), subject.all_work
@@ -114,25 +104,10 @@ def stream_tracks(source: Source, edges: Numbers, limits: Limits) -> Iterator[Tr
             in_flight = np.sum([_mean_in_flight(part, edges) for part in parts], axis=0)
             peak = _peak(parts, source.scope.period)
         failures = _failures(subject, rows, source.data) if subject.label.has_outcomes else []
-        details = Details(failures, peak, _slowest(rows, edges), subject.label)
+        slowest = {} if run is None else _slowest(rows, edges, run)
+        details = Details(failures, peak, slowest, subject.label)
         windows = {"in_flight": in_flight.tolist()}
         yield Track(STREAM, subject.label.name, {}, windows, limits.of_stream(subject), details)
-
-
-def resource_tracks(run: Recording, edges: Numbers, limits: Limits) -> Iterator[Track]:
-    """Yield each resource of `analytics.resource_usage`."""
-    usage = replace(Usage.of(run), first=float(edges[0]), last=float(edges[-1]))
-    if not usage.history.resources:
-        return
-    over_time = between_edges(usage, edges).iter_slices(len(edges) - 1)
-    for totals, rows, exists in zip(usage.rows, over_time, existing(usage), strict=True):
-        if exists:
-            name, kind = totals["resource"], totals["kind"]
-            metrics = OF_RESOURCES + OF_STORES if kind == "store" else OF_RESOURCES
-            windows = {metric: rows[metric].to_numpy().tolist() for metric in metrics}
-            others = [figure for figure, kinds in _ONLY_FOR.items() if kind not in kinds]
-            own = limits.of_resource(name)
-            yield Track(RESOURCE, name, totals, windows, own, inapplicable=others)
 
 
 def _mean_in_flight(work: Items, edges: Numbers) -> Numbers:
@@ -192,7 +167,9 @@ def _failures(subject: Subject, rows: pl.DataFrame, data: object) -> list[Failur
     return [*found, *map(Failures._make, by_error.iter_rows())]
 
 
-def _slowest(rows: pl.DataFrame, edges: Numbers) -> dict[int, str]:
+def _slowest(rows: pl.DataFrame, edges: Numbers, run: Code) -> dict[int, Request]:
+    if "correlation_id" not in rows.columns:
+        return {}
     timed = rows.filter(pl.col("duration").is_not_null(), outcome="ok")
     window = pl.Series("window", (edges[1:-1] - ROUNDING).searchsorted(timed["start"], "right"))
     found = (
@@ -200,4 +177,10 @@ def _slowest(rows: pl.DataFrame, edges: Numbers) -> dict[int, str]:
         .sort("duration", maintain_order=True)
         .unique("window", keep="last")
     )
-    return dict(zip(found["window"], tooltips_of(found), strict=False))
+    return {
+        number: Request(str(id_), f"{run.imports}{run.expression}.plot({arguments})")
+        for (number, id_), arguments in zip(
+            found.select("window", "correlation_id").rows(), tooltips_of(found), strict=False
+        )
+        if arguments
+    }

@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING, Any, Final
 
 from foundation_lab.analytics.explore.wording.phrases import on_durations, with_variant
 from foundation_lab.analytics.objectives.verdicts import period_of, subject_of
+from foundation_lab.analytics.overview.kinds import STREAM
 from foundation_lab.analytics.overview.tables import of_streams
-from foundation_lab.analytics.overview.tracks import STREAM
 from foundation_lab.measures.open_figures import bounds_of
 from foundation_lab.prose import Note, code, sentence
 from foundation_lab.recording.missing_data import IN_BRIEF, gaps_in

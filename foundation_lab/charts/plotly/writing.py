@@ -6,6 +6,7 @@ import html
 import math
 from collections.abc import Sequence
 from dataclasses import replace
+from itertools import zip_longest
 from typing import Any, Final, TypeAlias, assert_never
 
 import numpy as np
@@ -31,6 +32,7 @@ from foundation_lab.charts.drawing.marks import (
     Marker,
     Points,
     Position,
+    Request,
     Rule,
     Series,
     Share,
@@ -156,7 +158,11 @@ def _tooltips(mark: Line | Points | Bars) -> Attributes:
     key = "hovertext" if has_labels else "text"  # labels take the place of the text
     tooltips: Attributes = {key: [escaped(each) for each in mark.texts] or None}
     what = f"%{{{key}}}" if mark.texts else "%{fullData.name}"
-    if not mark.shows_values:
+    if any(mark.requests):
+        tooltips[key] = list(map(escaped, _with_code(mark.texts, mark.requests)))
+        value = f"%{{fullData.name}} %{{y:.4~g}} {escaped(mark.unit)}"
+        tooltips["hovertemplate"] = f"{value}<br>%{{{key}}}{_NO_NAME}"
+    elif not mark.shows_values:
         tooltips["hovertemplate"] = what + _NO_NAME
     elif mark.unit:
         tooltips["hovertemplate"] = f"{what} %{{y:.4~g}} {escaped(mark.unit)}{_NO_NAME}"
@@ -272,9 +278,18 @@ def _heat(heat: Heat, panel: Panel) -> Attributes:
         trace["text"] = _escaped_cells(heat.labels)
         trace |= {"texttemplate": "%{text}", "textfont": {"color": BLACK}}
     if len(heat.cell_texts):
-        trace["hovertext"] = _escaped_cells(heat.cell_texts)
+        texts = list(map(_with_code, heat.cell_texts, heat.requests)) or heat.cell_texts
+        trace["hovertext"] = _escaped_cells(texts)
         trace["hovertemplate"] = "%{hovertext}" + _NO_NAME
     return trace
+
+
+def _with_code(texts: Sequence[str], requests: Sequence[Request | None]) -> list[str]:
+    """Add the code that draws each request. Unlike a page, plotly cannot pin it."""
+    return [
+        f"{text}\n{request.code}".strip() if request else text
+        for text, request in zip_longest(texts, requests, fillvalue="")
+    ]
 
 
 def _escaped_cells(texts: Values) -> Values:

@@ -100,6 +100,7 @@ class Pen:
                 dash=self._dashes.get(curve.name, curve.dash),
                 group=curve.group,
                 texts=curve.texts,
+                requests=curve.requests,
                 unit=scale.symbol,
                 in_legend=bool(curve.name) and len(self.colours) <= _MOST_KEYS,
             )
@@ -211,6 +212,7 @@ def _held_to_their_ends(steps: Steps, ends: Numbers) -> Steps:
         x=np.insert(x, places, ends[last].repeat(2)),
         y=np.insert(y, places, values),
         texts=[steps.texts[place] for place in sources] if len(steps.texts) else (),
+        requests=[steps.requests[place] for place in sources] if steps.requests else (),
     )
 
 

@@ -10,7 +10,7 @@ from foundation_lab.charts.palette import BLACK, GREY
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from foundation_lab.charts.drawing.marks import Dash
+    from foundation_lab.charts.drawing.marks import Dash, Request
     from foundation_lab.charts.shapes.scale import Data
 
 
@@ -23,7 +23,8 @@ class Curve:
         x: Ascending seconds since the start, a column of dates, or values of the parameter.
         y: The values, in the unit of the panel.
         kind: A ``line`` joins the values, ``steps`` hold each one, ``points`` are single
-            observations, and ``bars`` are stacked.
+            observations, and ``bars`` are stacked. In a `grid`, ``flags`` need no values, and mark
+            times at the top of the panel.
         ends: If the values are those of windows that start at `x`, the end of each. Steps and bars
             then span their windows, and a line passes through the middles.
         interval: The lower and upper ends: a band over time, and error bars over a parameter.
@@ -33,13 +34,14 @@ class Curve:
         dash: Tells the curves of a group apart.
         width: The width of a line in pixels, if it must stand out.
         texts: A remark for the tooltip of each value.
+        requests: The request behind each value, if there is one.
     """
 
     name: str
     x: Data
     y: Data
     _: KW_ONLY
-    kind: Literal["line", "steps", "points", "bars"] = "line"
+    kind: Literal["line", "steps", "points", "bars", "flags"] = "line"
     ends: Data | None = None
     interval: tuple[Data, Data] | None = None
     fitted: Data | None = None
@@ -48,6 +50,7 @@ class Curve:
     dash: Dash = "solid"
     width: float | None = None
     texts: Sequence[str] = ()
+    requests: Sequence[Request | None] = ()
 
 
 class Limit(NamedTuple):

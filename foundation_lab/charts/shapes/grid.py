@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 from dataclasses import replace
 from functools import partial
+from itertools import zip_longest
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 import numpy as np
@@ -13,9 +14,14 @@ from foundation_lab.charts.drawing import chart
 from foundation_lab.charts.drawing.chart import Axis, Chart, Margins, RunTime
 from foundation_lab.charts.drawing.heading import SMALL_HEADING_SIZE
 from foundation_lab.charts.drawing.labels import row_labels
-from foundation_lab.charts.drawing.marks import Band, Heat, Line
+from foundation_lab.charts.drawing.marks import Band, Heat, Line, Marker, Points
 from foundation_lab.charts.drawing.scales import round_step
-from foundation_lab.charts.drawing.texts import LONGEST_TITLE, text_height, text_width
+from foundation_lab.charts.drawing.texts import (
+    LONGEST_ROW_NAME,
+    LONGEST_TITLE,
+    text_height,
+    text_width,
+)
 from foundation_lab.charts.drawing.time_units import in_own_units
 from foundation_lab.charts.palette import RED, translucent
 from foundation_lab.charts.shapes.curve_marks import Pen
@@ -29,9 +35,9 @@ from foundation_lab.units.values import SECONDS
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
-    from foundation_lab.charts.drawing.marks import Mark
+    from foundation_lab.charts.drawing.marks import Mark, Request
     from foundation_lab.charts.drawing.scales import Numbers
-    from foundation_lab.charts.shapes.curves import Span
+    from foundation_lab.charts.shapes.curves import Curve, Span
     from foundation_lab.charts.shapes.scale import Data
     from foundation_lab.charts.shapes.time import Time
     from foundation_lab.units.values import Formatter
@@ -49,6 +55,10 @@ _USUAL_WIDTH: Final = 720
 
 _TIME_TICKS: Final = 5
 
+_OF_LANE: Final = 0.7
+_OF_SHADING: Final = 0.16
+"""The opacity of spans."""
+
 _ROOM: Final = 0.05
 """The fraction of an axis that is added at each end, so that a line at 0 % or 100 % is whole."""
 
@@ -61,10 +71,21 @@ _SHADES: Final = [
 """The colour deepens fastest at first, so that a small value still shows beside a large one."""
 
 
+class Lane(NamedTuple):
+    """A thin row that shows the same spans in every column, such as those of a fault."""
+
+    name: str
+    spans: Sequence[Span]
+
+
 class Strips(NamedTuple):
     """A panel with a strip of coloured windows for each name, for when lines would be too many.
 
-    `values` has a row for each name, and a column for each window between the `edges`.
+    Attributes:
+        values: A row for each name, and a column for each window between the `edges`.
+        texts: Likewise, the remarks for their tooltips.
+        requests: Likewise, the request behind each value, if there is one.
+        lanes: Drawn above the strips, whose colours would hide a shading.
     """
 
     heading: str
@@ -73,6 +94,9 @@ class Strips(NamedTuple):
     edges: Data
     values: Numbers
     floor: float = 0
+    texts: Sequence[Sequence[str]] = ()
+    requests: Sequence[Sequence[Request | None]] = ()
+    lanes: Sequence[Lane] = ()
 
 
 class Row(NamedTuple):
@@ -80,13 +104,6 @@ class Row(NamedTuple):
 
     name: str
     panels: Sequence[Panel] | Sequence[Strips]
-
-
-class Lane(NamedTuple):
-    """A thin row that shows the same spans in every column, such as those of a fault."""
-
-    name: str
-    spans: Sequence[Span]
 
 
 class _Cell(NamedTuple):
@@ -110,17 +127,20 @@ def grid(
     remarks = list(notes)
     every = [panel for row in rows if isinstance(row, Row) for panel in row.panels]
     pen = Pen([one for one in every if isinstance(one, Panel)], partial(positions, time), remarks)
-    columns = max(len(row.panels) for row in rows if isinstance(row, Row))
+    of_lines = [row for row in rows if isinstance(row, Row) and isinstance(row.panels[0], Panel)]
+    columns = max((len(row.panels) for row in of_lines), default=1)
     cells = [list(_cells(row, columns, time, pen, write)) for row in rows]
-    names = [name for one in every if isinstance(one, Strips) for name in row_labels(one.names)]
-    gutter = _BETWEEN_HEAT_MAPS if names else _ROOM_OF_TICKS
-    left = gutter + math.ceil(max(map(text_width, names), default=0))
+    names = (label for own in cells for label in own[0].y.tick_labels)
+    left = max(math.ceil(max(map(text_width, names))) + _BETWEEN_HEAT_MAPS, _ROOM_OF_TICKS)
     margins = Margins(left=left, right=24, top=70, bottom=90)
-    gap = gutter / (_USUAL_WIDTH - margins.left - margins.right)
-    pitch = (1 + gap) / columns
-    height = sum(_above(own[0]) + own[0].height + _below(own[0]) for own in cells) - _TICKS_HEIGHT
-    x = replace(time.axis, range=tuple(positions(time, period)), most_ticks=_TIME_TICKS)
-    x = replace(x, time=None if write.in_model_time else RunTime(write.clock, *period))
+    heights = [_above(own[0]) + own[0].height + _below(own[0]) for own in cells]
+    height = sum(heights) - _TICKS_HEIGHT
+    x = replace(
+        time.axis,
+        range=tuple(positions(time, period)),
+        most_ticks=_TIME_TICKS,
+        time=None if write.in_model_time else RunTime(write.clock, *period),
+    )
 
     panels: list[chart.Panel] = []
     marks: list[Mark] = []
@@ -129,7 +149,7 @@ def grid(
     leader = [cell.y.is_visible for own in cells for cell in own].index(True)
     for name, own in zip(row_labels([row.name for row in rows], LONGEST_TITLE), cells, strict=True):
         top -= _above(own[0])
-        for column, cell in enumerate(own):
+        for cell, across in zip(own, _extents(own, columns, margins), strict=False):
             number = len(panels)
             panels.append(
                 chart.Panel(
@@ -137,7 +157,7 @@ def grid(
                     cell.y,
                     cell.heading,
                     row=name,
-                    across=(column * pitch, min((column + 1) * pitch - gap, 1)),
+                    across=across,
                     upward=(max(top - cell.height, 0) / height, top / height),
                     follows=None if number == leader else leader,
                 )
@@ -151,11 +171,21 @@ def grid(
         notes=remarks,
         panels=panels,
         marks=[replace(mark, in_legend=listed.get(mark.name) is mark) for mark in marks],
-        has_joint_tooltip=not names,
+        has_joint_tooltip=all(isinstance(one, Panel) for one in every),
         height=height + margins.top + margins.bottom,
         margins=margins,
     )
     return in_own_units(drawn)
+
+
+def _extents(row: Sequence[_Cell], columns: int, margins: Margins) -> list[tuple[float, float]]:
+    """Return the left and right edge of each column. Heat maps need no room for ticks."""
+    gutter = _ROOM_OF_TICKS
+    if any(isinstance(mark, Heat) for mark in row[0].marks):
+        gutter, columns = _BETWEEN_HEAT_MAPS, max(columns, len(row))
+    gap = gutter / (_USUAL_WIDTH - margins.left - margins.right)
+    pitch = (1 + gap) / columns
+    return [(column * pitch, min((column + 1) * pitch - gap, 1)) for column in range(columns)]
 
 
 def _cells(
@@ -163,7 +193,9 @@ def _cells(
 ) -> Iterator[_Cell]:
     if isinstance(row, Lane):
         hidden = Axis(range=(0, 1), is_visible=False, is_fixed=True, grid=None)
-        yield from [_Cell("", hidden, _shading(row.spans, time, 1, 0.7), _LANE_HEIGHT)] * columns
+        yield from [
+            _Cell("", hidden, _shading(row.spans, time, (0, 1), _OF_LANE), _LANE_HEIGHT)
+        ] * columns
         return
     for column, panel in enumerate(row.panels):
         if isinstance(panel, Panel):
@@ -189,9 +221,11 @@ def _lines(panel: Panel, time: Time, pen: Pen, write: Formatter) -> _Cell:
         is_fixed=True,
         most_ticks=3,
     )
+    curves = [curve for curve in panel.curves if curve.kind != "flags"]
     marks: list[Mark] = [
-        *_shading(panel.spans, time, top * scale.factor, 0.16),
-        *pen.marks(panel, scale),
+        *_shading(panel.spans, time, (0, top * scale.factor), _OF_SHADING),
+        *pen.marks(replace(panel, curves=curves), scale),
+        *(_flags(each, time, top * scale.factor) for each in panel.curves if each.kind == "flags"),
     ]
     for limit in limits:
         period = positions(time, limit.period) if limit.period else _extent(marks)
@@ -201,29 +235,57 @@ def _lines(panel: Panel, time: Time, pen: Pen, write: Formatter) -> _Cell:
     return _Cell(heading, y, marks, _PANEL_HEIGHT)
 
 
+def _flags(curve: Curve, time: Time, top: float) -> Points:
+    flags = Points(curve.name, positions(time, curve.x), np.full(len(curve.x), top), curve.colour)
+    return replace(flags, marker=Marker(6, "triangle-up"), shows_values=False)
+
+
 def _extent(marks: Sequence[Mark]) -> Numbers:
     times = np.concatenate([mark.x for mark in marks if isinstance(mark, Line)])
     return np.array([times.min(), times.max()])
 
 
 def _strips(panel: Strips, time: Time, write: Formatter, *, is_labelled: bool) -> _Cell:
-    names, places = row_labels(panel.names), np.arange(len(panel.names) + 1)
-    y = Axis(range=(len(names), 0), is_labelled=is_labelled, grid=None, is_fixed=True)
+    labels = row_labels([*(lane.name for lane in panel.lanes), *panel.names], LONGEST_ROW_NAME)
+    places, lanes = np.arange(len(labels) + 1), len(panel.lanes)
+    y = Axis(range=(len(labels), 0), is_labelled=is_labelled, grid=None, is_fixed=True)
     if is_labelled:
-        y = replace(y, ticks=(places[:-1] + 0.5).tolist(), tick_labels=names)
+        y = replace(y, ticks=(places[:-1] + 0.5).tolist(), tick_labels=labels)
     top = float(finite(panel.values.ravel()).max(initial=panel.floor))
     texts = [
-        [f"{name}: {write.value(value, panel.unit)}" for value in row]
-        for name, row in zip(names, panel.values.tolist(), strict=True)
+        [f"{name}: {_strip_text(*each, panel.unit, write)}" for each in zip_longest(row, remarks)]
+        for name, row, remarks in zip_longest(
+            labels[lanes:], panel.values.tolist(), panel.texts, fillvalue=()
+        )
     ]
-    heat = Heat(panel.heading, positions(time, panel.edges), places, panel.values, _SHADES)
-    heat = replace(heat, lowest=0, highest=top or 1, cell_texts=texts, in_legend=False)
+    heat = Heat(panel.heading, positions(time, panel.edges), places[lanes:], panel.values, _SHADES)
+    marks: list[Mark] = [
+        replace(
+            heat,
+            lowest=0,
+            highest=top or 1,
+            cell_texts=texts,
+            requests=panel.requests if any(map(any, panel.requests)) else (),
+            in_legend=False,
+        )
+    ]
+    for place, lane in enumerate(panel.lanes):
+        marks += _shading(lane.spans, time, (place + 0.3, place + 0.7), _OF_LANE)
     heading = f"{panel.heading}\n0–{write.value(top, panel.unit)}"
-    return _Cell(heading, y, [heat], _HEAT_ROW_HEIGHT * len(names))
+    return _Cell(heading, y, marks, _HEAT_ROW_HEIGHT * len(labels))
 
 
-def _shading(spans: Sequence[Span], time: Time, top: float, opacity: float) -> list[Band]:
+def _strip_text(value: float, remark: str | None, unit: str, write: Formatter) -> str:
+    if not remark:
+        return write.value(value, unit)
+    return remark if math.isnan(value) else f"{write.value(value, unit)}, {remark}"
+
+
+def _shading(
+    spans: Sequence[Span], time: Time, extent: tuple[float, float], opacity: float
+) -> list[Band]:
     """Return a mark for each kind of span. A box for each span in each panel would be slow."""
+    low, high = extent
     kinds: dict[tuple[str, str], list[float]] = {}
     for span in spans:
         kinds.setdefault((span.name, span.colour), []).extend([span.start] * 2 + [span.end] * 2)
@@ -231,8 +293,8 @@ def _shading(spans: Sequence[Span], time: Time, top: float, opacity: float) -> l
         Band(
             name,
             positions(time, corners),
-            np.zeros(len(corners)),
-            np.tile([0, top, top, 0], len(corners) // 4),
+            np.full(len(corners), low),
+            np.tile([low, high, high, low], len(corners) // 4),
             translucent(colour, opacity),
             in_legend=False,
             shows_values=False,

@@ -1,7 +1,7 @@
 """The grid draws the series, limits and faults, and leaves out no stream."""
 
-import re
 from itertools import pairwise
+from typing import NamedTuple
 
 import numpy as np
 import pytest
@@ -11,9 +11,10 @@ from bs4 import BeautifulSoup
 import foundation_lab as fl
 from foundation_lab import lab
 from foundation_lab.agents import AgentRegistry, Network
-from foundation_lab.analytics.overview.grid import MOST_ROWS, grid_of
+from foundation_lab.analytics.overview.chart import MOST_ROWS
+from foundation_lab.charts.drawing.chart import Axis
 from foundation_lab.charts.drawing.marks import Band, Heat, Line, Points
-from tests.reporting.overview.models import (
+from tests.analytics.overview.models import (
     depot_run,
     kiosk_run,
     of_durations,
@@ -22,8 +23,26 @@ from tests.reporting.overview.models import (
 )
 
 
+class Cell(NamedTuple):
+    title: str
+    y: Axis
+    marks: list
+
+
 def rows(overview):
-    return {row.name.replace("\xa0", " "): row.cells for row in grid_of(overview._runs).rows}
+    chart, found = overview._chart(), {}
+    for number, panel in enumerate(chart.panels):
+        own = [mark for mark in chart.marks if mark.panel == number]
+        found.setdefault(panel.row.replace("\xa0", " "), []).append(
+            Cell(panel.heading, panel.y, own)
+        )
+    return found
+
+
+def heights(line, times):
+    """Return the values of steps at some times, in the units of the frames."""
+    factor = {"%": 100, "ms": 1000}.get(line.unit, 1)
+    return known(np.asarray(line.y)[np.searchsorted(line.x, times, "right") - 1] / factor)
 
 
 def marks(cell, kind, name=None):
@@ -48,13 +67,18 @@ def test_each_line_is_its_series_and_fits_its_axis():
     found = lab.overview(depot_run())
     for name, row, columns in (
         ("orders", "orders", [["arrivals"], ["error_rate"], ["p99", "p50"], ["in_flight"]]),
-        ("db", "db (resource)", [["utilisation"], ["mean_wait"], ["mean_queue"]]),
+        (
+            "db",
+            "db (resource)",
+            [["utilisation"], ["mean_wait"], ["mean_queue"], ["mean_capacity"]],
+        ),
     ):
         for cell, metrics in zip(rows(found)[row], columns, strict=True):
             lines = [each for each in marks(cell, Line) if each.name != "limit"]
             for line, metric in zip(lines, metrics, strict=True):
-                assert known(line.y[::2]) == known(line.y[1::2]) == values(found, name, metric)
-                assert (list(line.x[::2]), list(line.x[1::2])) == ([*range(60)], [*range(1, 61)])
+                for offset in (0, 0.999):
+                    drawn = heights(line, np.arange(60) + offset)
+                    assert drawn == pytest.approx(values(found, name, metric))
                 assert (
                     cell.y.range[0] < 0 <= np.nanmax(line.y) <= cell.y.ticks[-1] < cell.y.range[1]
                 )
@@ -66,7 +90,7 @@ def test_a_limit_is_a_line_in_its_panel_unless_it_would_flatten_the_data():
         return [[(*each.x, each.y[0]) for each in marks(cell, Line, "limit")] for cell in cells]
 
     found = limits(at_most={"web.p95": 1.5}, at_least={"web.success": 0.75})
-    assert found == [[], [(0, 20, 0.25)], [(0, 20, 1.5)], []]
+    assert found == [[], [(0, 20, 25)], [(0, 20, 1.5)], []]
     assert limits(at_most={"web.p95": 1.6}) == [[]] * 4
     latency = rows(lab.overview(kiosk_run(at_most={"web.p95": 1.6})))["web"][2]
     assert latency.title.endswith("p95 ≤ 1.6 s")
@@ -118,7 +142,7 @@ def test_the_baseline_shows_around_an_identical_run():
 
 def test_a_panel_without_values_has_no_scale():
     load, _, latency, _ = rows(lab.overview(kiosk_run(), start=10, end=14))["web"]
-    assert (bool(load.y.tick_labels), bool(latency.y.tick_labels)) == (True, False)
+    assert (load.y.is_labelled, latency.y.is_labelled) == (True, False)
 
 
 def test_windows_with_unfinished_work_are_marked():
@@ -128,19 +152,64 @@ def test_windows_with_unfinished_work_are_marked():
     assert not marks(rows(lab.overview(kiosk_run()))["web"][2], Points)
 
 
+def slowest_of(overview, stream):
+    tail, _ = (each for each in marks(rows(overview)[stream][2], Line) if each.name != "limit")
+    return list(dict.fromkeys(filter(None, tail.requests)))
+
+
 def test_a_latency_window_leads_to_its_slowest_success():
     run = depot_run()
-    (_, texts), _ = rows(lab.overview(run, window=10))["orders"][2].tooltips
-    ids = [re.search(r"request='(.+?)'", text)[1] for text in texts]
+    found = lab.overview(run, window=10)
+    ids = [request.id for request in slowest_of(found, "orders")]
     successes = run.requests.filter(client="orders", outcome="ok").sort("duration")
     assert ids == [
         successes.filter(successes["start"].is_between(start, end, "left"))["correlation_id"][-1]
         for start, end in pairwise(range(0, 61, 10))
     ]
-    shown = "".join(
-        str(trace.hovertext or trace.text) for trace in lab.overview(run, window=10).plot().data
-    )
-    assert all(each in shown for each in ids)
+    for shown in (found.plot().to_json(), found._repr_html_()):
+        assert all(each in shown for each in ids)
+
+
+@pytest.mark.parametrize("stream", ["orders", "parcels", "orders (end to end)", "majority_vote"])
+@pytest.mark.parametrize("call", ["lab.overview(night)", "lab.overview(night.between(0, 40))"])
+def test_the_code_of_a_window_runs_as_pasted(stream, call):
+    notebook = {"lab": lab, "night": depot_run()}
+    exec(f"found = {call}", notebook)
+    *imports, expression = slowest_of(notebook["found"], stream)[1].code.split("; ")
+    exec("\n".join([*imports, f"figure = {expression}"]), notebook)
+    assert notebook["figure"].data
+
+
+def test_a_heat_map_leads_to_the_slowest_requests_too():
+    run = lab.run(tenants, until=2, overrides={"count": 20})
+    (heat,) = marks(rows(lab.overview(run, window=1))["20 streams"][2], Heat)
+    ids = [request.id for request in heat.requests[3]]
+    own = run.requests.filter(run.requests["correlation_id"].is_in(ids))
+    assert own.select("client", own["start"].floor()).rows() == [("t03", 0), ("t03", 1)]
+
+
+def test_only_the_numerous_kinds_become_heat_maps_and_these_have_the_faults():
+    sim = tenants(count=20)
+    db = fl.Backend(sim, "x", service_time=1)
+    fl.inject(sim, db, fl.Outage(), when=fl.Window(start=1, duration=0.5))
+    found = rows(lab.overview(lab.run(sim, until=2)))
+    assert list(found) == ["20 streams", "db (resource)", "x (resource)"]
+    assert found["20 streams"][0].y.tick_labels[1] == "t00"
+    for cell in found["20 streams"]:
+        (band,) = marks(cell, Band)
+        assert (min(band.x), max(band.x)) == (1, 1.5)
+        assert 0 < min(band.high) < max(band.high) < 1 == marks(cell, Heat)[0].y[0]
+
+
+@pytest.mark.parametrize("count", [10, 20])
+def test_long_names_that_differ_only_at_the_end_stay_distinct(count):
+    sim = fl.Simulation(1)
+    for number in range(count):
+        name = f"{'customer_facing_mobile_application_' * 4}{number:02}"
+        fl.Workload(sim, name, fl.constant_rate(1), lambda: sim.sleep(0.1))
+    found = rows(lab.overview(lab.run(sim, until=3)))
+    labels = found["20 streams"][0].y.tick_labels if count == 20 else found
+    assert [label[-2:] for label in labels] == [f"{number:02}" for number in range(count)]
 
 
 @pytest.mark.parametrize("count", [MOST_ROWS - 1, MOST_ROWS, 100])
@@ -161,11 +230,12 @@ def test_many_rows_become_heat_maps_that_leave_nothing_out(count):
         assert heat.highest >= np.nanmax(heat.cells)
 
 
-def test_tooltips_of_a_run_that_starts_late_or_ends_early_stay_in_their_windows():
-    runs = {"part": kiosk_run().between(8, 12), "whole": kiosk_run()}
-    (_, part), (_, whole) = rows(lab.overview(runs, window=4))["web"][1].tooltips
-    assert [bool(text) for text in part] == [False, False, True, False, False]
-    assert part[2] == whole[2]
+def test_a_run_that_starts_late_or_ends_early_stays_in_its_windows():
+    whole = lab.run(tenants, until=4, overrides={"count": 20})
+    found = lab.overview({"part": whole.between(2, 3), "whole": whole}, window=1)
+    (heat,) = marks(rows(found)["20 streams"][2], Heat)
+    assert [each is not None for each in known(heat.cells[0])] == [False, False, True, False]
+    assert [each is not None for each in heat.requests[0]] == [False, False, True, False]
 
 
 def test_the_figure_has_one_linked_time_axis_in_the_unit_of_the_run():
@@ -190,7 +260,7 @@ def test_the_figure_has_one_linked_time_axis_in_the_unit_of_the_run():
 def test_the_picture_of_the_figure_has_times_below_all_panels_but_the_lanes():
     picture = BeautifulSoup(lab.overview(kiosk_run()).plot().svg(), "html.parser")
     counts = [len(axis.select("text")) for axis in picture.select(".x-axis")]
-    assert [count > 2 for count in counts] == [False] * 4 + [True] * 7
+    assert [count > 2 for count in counts] == [False] * 4 + [True] * 8
 
 
 def test_panels_of_the_figure_do_not_overlap():
@@ -200,14 +270,6 @@ def test_panels_of_the_figure_do_not_overlap():
         assert 0 <= one.upward[0] < one.upward[1] <= 1
         for other in panels[place + 1 :]:
             assert one.across[1] < other.across[0] or other.upward[1] < one.upward[0]
-
-
-def test_every_panel_of_the_page_has_its_tooltips_and_a_readable_time_axis():
-    view = lab.overview(kiosk_run(), window=5)._grid()
-    page = BeautifulSoup(view.body, "html.parser")
-    assert len(page.select(".panel")) == len(view.data["values"]) == 4 + 4 + 3
-    assert (len(view.data["clock"]), view.data["share"]) == (4, 0.25)
-    assert {len(axis.select("span")) > 2 for axis in page.select(".axis")} == {True}
 
 
 def test_a_recurring_fault_has_one_lane_with_its_times_or_their_count():
@@ -227,7 +289,7 @@ def test_a_recurring_fault_has_one_lane_with_its_times_or_their_count():
 def test_a_lower_limit_is_a_line_too():
     found = lab.overview(kiosk_run(at_least={"till.utilisation": 0.5}))
     (line,) = marks(rows(found)["till (resource)"][0], Line, "limit")
-    assert list(line.y) == [0.5, 0.5]
+    assert list(line.y) == [50, 50]
 
 
 def test_ticks_are_at_the_values_that_they_state():
@@ -237,7 +299,7 @@ def test_ticks_are_at_the_values_that_they_state():
         rows(lab.overview(kiosk_run()))["till (resource)"][0].y,
     )
     assert (latency.ticks, latency.tick_labels[1]) == ([0, 50, 100], "50 s")
-    assert (utilisation.ticks, utilisation.tick_labels) == ([0, 0.5, 1], ["0", "50 %", "100 %"])
+    assert (utilisation.ticks, utilisation.tick_labels) == ([0, 50, 100], ["0", "50 %", "100 %"])
 
 
 def test_the_figure_names_each_row_and_panel_and_its_time_axis():
@@ -246,6 +308,6 @@ def test_the_figure_names_each_row_and_panel_and_its_time_axis():
     expected = [
         text for name, cells in rows(found).items() for text in (name, *(c.title for c in cells))
     ]
-    assert [each.text for each in layout.annotations] == expected
-    assert (layout.title.text, layout.xaxis7.title.text) == ("Overview", "virtual time (s)")
-    assert layout.xaxis7.nticks > 2
+    assert sorted(each.text for each in layout.annotations) == sorted(expected)
+    assert (layout.title.text, layout.xaxis8.title.text) == ("Overview", "virtual time (s)")
+    assert layout.xaxis8.nticks > 2

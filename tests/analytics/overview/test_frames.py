@@ -8,7 +8,7 @@ from polars.testing import assert_frame_equal
 import foundation_lab as fl
 from foundation_lab import analytics, lab
 from tests.analytics import kinds
-from tests.reporting.overview.models import depot_run, kiosk_run, of_durations, values
+from tests.analytics.overview.models import depot_run, kiosk_run, of_durations, values
 from tests.simulation.simpy_models import stores
 
 SHARED = ["stream", "count", "error_rate", "throughput", "p50", "p95", "p99"]
@@ -52,6 +52,7 @@ def test_series_of_a_run_that_is_worked_out_by_hand():
         ("till", "utilisation"): [0.25, 0.25, 0.125, 0.125, 0.25],
         ("till", "mean_wait"): [0] * 5,
         ("till", "mean_queue"): [0] * 5,
+        ("till", "mean_capacity"): [2] * 5,
     }
     assert set(found.series.select("name", "metric").rows()) == set(expected)
     for (name, metric), right in expected.items():

@@ -9,7 +9,7 @@ from foundation_lab import lab
 from foundation_lab.analytics.usage import reading
 from foundation_lab.reporting.documents import overviews
 from tests.analytics import kinds
-from tests.reporting.overview.models import depot_run, kiosk, kiosk_run, rows_of, tables_of
+from tests.analytics.overview.models import depot_run, kiosk, kiosk_run, rows_of, tables_of
 from tests.reporting.pages import rendered, sheets, table_rows
 
 
@@ -31,7 +31,7 @@ def test_a_run_has_objectives_faults_and_then_the_overview(tmp_path):
         "overview",
     ]
     assert has_tables(page.find(id="overview"), lab.overview(depot_run()))
-    names = [each.text for each in page.select("#overview .overview b")]
+    names = [each.text for each in page.select("#overview .panels > b")]
     assert set(lab.overview(depot_run()).frame["stream"]) < set(names)
     assert has_tables(page_of(depot_run(), tmp_path / "run.md"), lab.overview(depot_run()))
 
@@ -44,7 +44,7 @@ def test_a_report_on_two_runs_has_the_overview_of_both(make, suffix, tmp_path):
     page = page_of(subject, tmp_path / f"both{suffix}")
     assert has_tables(page, lab.overview(runs))
     if suffix == ".html":
-        assert page.select_one(".overview, .figure")["class"][0] == "overview"
+        assert "web" in [each.text for each in page.select_one(".plot").select("b")]
 
 
 @pytest.mark.parametrize("suffix", [".html", ".md"])
@@ -71,7 +71,7 @@ def test_a_sweep_opens_with_its_objective_plot(tmp_path):
     options = {"seeds": 2, "until": 9, "workers": 0, "progress": False}
     results = lab.sweep(kiosk, {"seconds": [0.1, 0.5]}, at_most={"web.p99": 0.3}, **options)
     title = lab.plot(results.objective_table()).layout.title.text
-    first = page_of(results, tmp_path / "sweep.html").select_one(".figure")
+    first = page_of(results, tmp_path / "sweep.html").select_one(".plot")
     assert title.replace("\xa0", " ")[:20] in first.text.replace("\xa0", " ")
 
 

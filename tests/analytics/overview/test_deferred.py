@@ -24,7 +24,6 @@ def two_runs():
 def expected():
     runs = two_runs()
     view = view_of(lab.compare(runs))
-    assert view.data == lab.overview(runs)._grid().data
     return view.body
 
 

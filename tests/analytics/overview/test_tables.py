@@ -11,7 +11,7 @@ from foundation_lab import formats, lab, telemetry
 from foundation_lab.documents.cells import Strong
 from foundation_lab.recording.missing_data import on_unread_records
 from foundation_lab.recording.schema import Defect
-from tests.reporting.overview.models import (
+from tests.analytics.overview.models import (
     depot_run,
     kiosk,
     kiosk_run,

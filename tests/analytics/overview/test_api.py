@@ -8,7 +8,7 @@ import pytest
 import foundation_lab as fl
 from foundation_lab import lab
 from tests.analytics import kinds
-from tests.reporting.overview.models import depot, depot_run, kiosk_run
+from tests.analytics.overview.models import depot, depot_run, kiosk_run
 from tests.reporting.pages import ATTACK, Page
 
 
@@ -72,7 +72,7 @@ def test_names_stay_text(count):
     fl.inject(sim, db, fl.Outage(), when=fl.Window(start=2, duration=1))
     run = lab.run(sim, until=5)
     found = lab.overview({ATTACK: run, "other": run})
-    for html in (found._repr_html_(), found._grid().fragment()):
+    for html in (found._repr_html_(), found._graphic().fragment()):
         page = Page(html)
         assert not any("onerror" in attributes for _, attributes in page.elements)
         assert not any(script.startswith("alert") for script in page.scripts)
