@@ -7,7 +7,6 @@ from scipy.signal import lfilter
 
 from foundation_lab import analytics, lab
 from foundation_lab.analytics.display import about_of
-from foundation_lab.charts.drawing.marks import Points
 from foundation_lab.reporting.plotting import plot
 from tests.analytics import kinds
 
@@ -36,7 +35,7 @@ def test_each_series_gets_a_row(given):
 
 def test_plots_give_each_series_an_axis_of_its_own():
     chart = plot(lab.percentiles(WIDE, q=0.5))
-    drawn = {mark.y[0]: (mark.panel, mark.x[0]) for mark in chart.marks if isinstance(mark, Points)}
+    drawn = {chart.panels[mark.panel].heading: (mark.panel, mark.x[0]) for mark in chart.marks}
     assert drawn == {"memory": (0, WIDE["memory"].median()), "cpu": (1, WIDE["cpu"].median())}
     assert [panel.heading.split()[0] for panel in plot(lab.trends(WIDE)).panels] == [
         "memory",

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from foundation_lab.analytics.changes.changed_metrics import Overview
     from foundation_lab.analytics.changes.replicates import Contrast
 
-_DRAWN_AS: Final = {"error_rate": "success", "stuck": "in_flight", "unfinished": "in_flight"}
+_DRAWN_AS: Final = {"stuck": "in_flight", "unfinished": "in_flight"}
 
 _BAND: Final = 0.95
 
@@ -34,7 +34,7 @@ class Panel:
         text: Its heading.
         metric: What it draws. An open figure is drawn as its lower bound.
         is_harm: Whether the later side is the worse one; ``None`` for load, or without a change.
-        period: The period that it highlights, if any.
+        move: The change that it shows.
         course: The curves: `time`, `before` and `after`. Across seeds, these are means, and columns
             such as `before_low` and `before_high` have their intervals.
     """
@@ -42,19 +42,19 @@ class Panel:
     text: str
     metric: str
     is_harm: bool | None
-    period: tuple[float, float] | None
+    move: Move = field(repr=False, compare=False)
     course: pl.DataFrame = field(repr=False, compare=False)
 
 
 def panels_of(found: Overview, course_of: Callable[[Contrast, str], pl.DataFrame]) -> list[Panel]:
-    """Return the largest move of each setting, kind of work, topic and direction.
+    """Return the headline's moves, and the largest of each setting, work, topic and direction.
 
     If nothing changed, return the main metrics of the most doubtful stream, or else of the first.
     """
     largest: dict[object, Move] = {}
     for move in found.plotted:
         largest.setdefault((move.row.setting, move.row.noun, move.topic, move.is_harm), move)
-    moves = list(largest.values())
+    moves = [*found.leading, *(move for move in largest.values() if move not in found.leading)]
     if not (moves or found.slices):
         rows = [found.doubts[0].row] if found.is_inconclusive else found.rows[:1]
         moves = [
@@ -70,7 +70,7 @@ def panels_of(found: Overview, course_of: Callable[[Contrast, str], pl.DataFrame
             is_harm = move.is_harm if largest else None
             course = course_of(move.row.stream, metric)
             title = panel_title(move, found.write)
-            panels.append(Panel(title, metric, is_harm, move.row.period, course))
+            panels.append(Panel(title, metric, is_harm, move, course))
     return panels
 
 

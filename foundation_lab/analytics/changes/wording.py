@@ -109,9 +109,7 @@ def clause(move: Move, write: Formatter, *, is_named: bool = True) -> str:
 
 
 def panel_title(move: Move, write: Formatter) -> str:
-    """Return the `clause` for the curve that shows a move. That of errors is the success rate."""
-    if move.metric == "error_rate":
-        move = Move(move.row, "success")
+    """Return the `clause` for the curve that shows a move."""
     return plain(_with_setting(move.row.setting, clause(move, write)))
 
 

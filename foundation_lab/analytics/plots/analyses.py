@@ -3,30 +3,35 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
+import numpy as np
 import polars as pl
 
-from foundation_lab.analytics.display import About, described, statistics_of
+from foundation_lab.analytics.analyses.breakdown.stages import BANDS
 from foundation_lab.analytics.explore.survey import ROW_UNIT
 from foundation_lab.analytics.explore.wording.phrases import column_label
-from foundation_lab.analytics.plots import distribution_plots
-from foundation_lab.analytics.plots.analysis_curves import curve_chart
-from foundation_lab.analytics.plots.breakdown_plot import breakdown_chart
-from foundation_lab.analytics.plots.histogram_plot import histogram_chart
-from foundation_lab.analytics.plots.tables import figures_of_groups
-from foundation_lab.analytics.plots.window_plot import window_chart
+from foundation_lab.analytics.plots.analysis_curves import curve_chart, window_chart
 from foundation_lab.charts.drawing.canvas import empty_chart
+from foundation_lab.charts.palette import GREY, SERIES_COLOURS, ordered_colours, translucent
+from foundation_lab.charts.shapes.bars import Bars, Histogram, Panel, bars, histograms
+from foundation_lab.charts.shapes.dots import Column, Dots, dots
+from foundation_lab.charts.shapes.scale import first
 from foundation_lab.errors import warn_without_failing
-from foundation_lab.measures.open_figures import AT_LEAST, AT_MOST, GAPS
-from foundation_lab.prose import plain
-from foundation_lab.units.values import NUMBER, SECONDS, SHARE, TEXT
+from foundation_lab.measures.open_figures import AT_LEAST, GAPS
+from foundation_lab.units.values import NUMBER, SECONDS, TEXT
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from foundation_lab.analytics.explore.result import Analysis, PlotData
     from foundation_lab.charts.drawing.chart import Chart
+
+_MOST_SERIES: Final = 12
+
+_STAGE_COLOURS: Final = [colour for colour in SERIES_COLOURS if colour != GREY]
+_OTHERS: Final = "other stages"
+"""The label for the smallest stages, which are combined once the colours run out."""
 
 
 def analysis_chart(result: Analysis, names: Sequence[str] = ()) -> Chart:
@@ -35,9 +40,8 @@ def analysis_chart(result: Analysis, names: Sequence[str] = ()) -> Chart:
     `names` selects metrics or streams of a result with windows. The headline may concern others,
     so it is then left out.
     """
-    data, card = result._plot, result._card.without_advice()
-    has_numbers = len(result.frame) > 0 and any(unit != TEXT for _, unit in data.columns)
-    finding = plain(card.headline).removesuffix(".")
+    data, card, frame = result._plot, result._card, result.frame
+    finding = card.headline
     has_windows = data.analysis == "percentiles_over_time"
     if names and not has_windows:
         warn_without_failing(
@@ -50,25 +54,17 @@ def analysis_chart(result: Analysis, names: Sequence[str] = ()) -> Chart:
         finding = f"{', '.join(names)} over time" if names else finding
     elif data.curves:
         chart = curve_chart(data)
-    elif data.analysis == "histogram" and len(result.frame):
-        chart = histogram_chart(result.frame, data)
-    elif data.analysis == "percentiles" and len(result.frame):
-        chart = _percentiles(result.frame, data)
-    elif data.analysis == "breakdown" and len(result.frame):
-        chart = breakdown_chart(result.frame, data)
-    elif result.outcome is None and has_numbers:
-        chart = _bars(result.frame, data)
+    elif len(frame) and data.analysis in _OF_ROWS:
+        chart = _OF_ROWS[data.analysis](frame, data)
+    elif len(frame) and result.outcome is None and any(unit != TEXT for _, unit in data.columns):
+        chart = _columns(frame, data)
     else:
         chart = empty_chart(data.title, "There are no values to plot.")
-    if data.curves and data.quantity:  # a series has no quantity, and its samples no duration
-        chart = chart.dated_by("start")
-    scope = card.footer
-    notes = tuple(filter(None, map(plain, [*card.cautions, *scope, *chart.notes, *_notes(result)])))
-    return replace(chart, title=data.title, finding=finding, notes=notes)
+    notes = [*card.cautions, *card.footer, *chart.notes, *_notes(frame, data.analysis)]
+    return replace(chart, finding=finding, notes=notes)
 
 
-def _notes(result: Analysis) -> list[str]:
-    analysis, frame = result._plot.analysis, result.frame
+def _notes(frame: pl.DataFrame, analysis: str) -> list[str]:
     if analysis == "anomalies" and "throughput" in frame["metric"]:
         return ["throughput is dated by the end of the work"]
     if not any(name.endswith(AT_LEAST) for name in frame.columns):
@@ -79,39 +75,98 @@ def _notes(result: Analysis) -> list[str]:
 
 
 def _percentiles(frame: pl.DataFrame, data: PlotData) -> Chart:
-    in_model_time = data.scope.write.in_model_time
-    values = frame[:, frame.columns.index("count") :]
+    """Draw a row for each stream, the slowest first. Series differ in unit, so each has a panel."""
+    values = frame[:, frame.columns.index("count") :]  # settings may have any name
     values = values.with_columns(
         pl.coalesce(name, name + AT_LEAST) for name in values.columns if name + AT_LEAST in values
-    ).drop(pl.selectors.ends_with(AT_LEAST, AT_MOST))
-    rows = values.select(pl.Series("name", data.names), "count", *statistics_of(values))
-
-    def about(unit: str, column: str) -> About:
-        is_seconds = unit == SECONDS and not in_model_time
-        return About("percentiles", column=column, is_seconds=is_seconds)
-
-    if "error_rate" in values.columns:
-        shared = replace(about(data.units[0], data.quantity), groups=("name",))
-        return distribution_plots.percentiles(rows, shared)
-    return distribution_plots.percentiles_of_series(
-        {
-            name: described(rows[place].drop("name"), about(unit, "value"))
-            for place, (name, unit) in enumerate(zip(data.names, data.units, strict=True))
-        }
     )
+    quantiles = values.select(pl.col(r"^p[\d_]+$")).columns
+    metrics = sorted(quantiles, key=lambda name: float(name[1:].replace("_", ".", 1))) or ["mean"]
+    in_model_time = data.scope.write.in_model_time
+    if "error_rate" in values.columns:
+        rows = values.with_columns(name=pl.Series(data.names))
+        rows = rows.sort(metrics[-1], descending=True, nulls_last=True, maintain_order=True)
+        column = Column(data.quantity, data.units[0], _dots(rows, metrics), is_magnitude=True)
+        return dots(data.title, rows["name"].to_list(), [column], in_model_time=in_model_time)
+    notes: list[str] = []
+    columns = [
+        Column(name, data.units[row], _dots(values[row], metrics), is_magnitude=True)
+        for row, name in enumerate(first(data.names, _MOST_SERIES, "series", notes))
+    ]
+    return dots(data.title, [""], columns, notes=notes, in_model_time=in_model_time)
 
 
-def _bars(frame: pl.DataFrame, data: PlotData) -> Chart:
+def _dots(rows: pl.DataFrame, metrics: Sequence[str]) -> list[Dots]:
+    """Return ever darker and smaller dots, so that equal percentiles do not hide each other."""
+    sizes = np.linspace(14, 7, len(metrics)).tolist() if len(metrics) > 1 else [9]
+    return [
+        Dots(
+            name,
+            range(len(rows)),
+            rows[name],
+            interval=(rows[f"{name}_low"], rows[f"{name}_high"]) if f"{name}_low" in rows else None,
+            colour=colour,
+            size=size,
+        )
+        for name, colour, size in zip(metrics, ordered_colours(len(metrics)), sizes, strict=True)
+    ]
+
+
+def _histograms(frame: pl.DataFrame, data: PlotData) -> Chart:
+    """Draw a panel for each stream and run. A stream has the same range in all runs."""
+    keys = frame.drop("low", "high", "count").columns[-len(data.scope.keys) :]
+    bins = frame.select(
+        "low",
+        "high",
+        "count",
+        name=pl.Series(data.names),
+        unit=pl.Series(data.units),
+        lowest=pl.min("low").over(keys),
+        highest=pl.max("high").over(keys),
+    )
+    every = []
+    for own in bins.partition_by("name", maintain_order=True):
+        name, unit, lowest, highest = own["name", "unit", "lowest", "highest"].row(0)
+        every.append(
+            Histogram(name, unit, own["low"], own["high"], own["count"], (lowest, highest))
+        )
+    quantity, in_model_time = data.quantity or "value", data.scope.write.in_model_time
+    return histograms(data.title, quantity, every, in_model_time=in_model_time)
+
+
+def _breakdown(frame: pl.DataFrame, data: PlotData) -> Chart:
+    """Draw a panel for each stream. A stage has one colour, which is paler for waiting."""
+    rows = frame[:, -6:].with_columns(panel=pl.Series(data.names))  # settings may have any name
+    share = pl.col("typical_share").fill_null(0) + pl.col("slowest_share")
+    stages = rows.group_by("stage", maintain_order=True).agg(share=share.sum())
+    largest = stages.sort("share", descending=True, maintain_order=True)["stage"]
+    colours = dict(zip(largest, _STAGE_COLOURS, strict=False))
+    stage = pl.when(pl.col("stage").is_in(list(colours))).then("stage").otherwise(pl.lit(_OTHERS))
+    rows = rows.group_by("panel", stage, "phase", maintain_order=True).agg(pl.col(*BANDS).sum())
+    panels = []
+    for (heading,), own in rows.group_by("panel", maintain_order=True):
+        parts = []
+        for _, name, phase, *times in own.iter_rows():
+            colour = colours.get(name, GREY)
+            colour = translucent(colour, 0.4) if phase == "waiting" else colour
+            parts.append(Bars(f"{name} ({phase})", times, colour))
+        panels.append(Panel("mean duration", SECONDS, parts, heading))
+    in_model_time = data.scope.write.in_model_time
+    return bars(data.title, list(BANDS), panels, is_stacked=True, in_model_time=in_model_time)
+
+
+def _columns(frame: pl.DataFrame, data: PlotData) -> Chart:
     """Draw a descriptive analysis that has no plot of its own, with a panel for each column."""
     row_unit = data.units[0] if len(set(data.units)) == 1 else NUMBER
-    columns, seconds = [pl.Series("_subject", data.names)], []
-    for name, declared in data.columns:
-        label, unit = column_label(name), row_unit if declared == ROW_UNIT else declared
-        if unit == SHARE:
-            columns.append((100 * frame[name]).alias(f"{label} (%)"))
-        else:
-            columns.append(frame[name].alias(label))
-        if unit == SECONDS and not data.scope.write.in_model_time:
-            seconds.append(label)
-    about = About(groups=("_subject",), seconds=seconds)
-    return figures_of_groups(pl.DataFrame(columns), about, None)
+    units = {name: unit for name, unit in data.columns if unit != TEXT}
+    if len(units) > 1:
+        units.pop("count", None)
+    panels = [
+        Panel(column_label(name), row_unit if unit == ROW_UNIT else unit, [Bars("", frame[name])])
+        for name, unit in units.items()
+    ]
+    return bars(data.title, data.names, panels, in_model_time=data.scope.write.in_model_time)
+
+
+_OF_ROWS: Final = {"percentiles": _percentiles, "histogram": _histograms, "breakdown": _breakdown}
+"""The analyses that have a plot of their rows."""

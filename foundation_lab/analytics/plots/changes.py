@@ -1,4 +1,4 @@
-"""The figure of `lab.compare`: each finding over the time of both sides.
+"""The plot of `lab.compare`: each finding over the time of both sides.
 
 Sides that share a clock, such as a run and its replay, are drawn over each other.
 """
@@ -8,37 +8,28 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
-import numpy as np
 import polars as pl
 
+from foundation_lab.analytics.changes import panels as of_streams
 from foundation_lab.analytics.changes.changed_metrics import METRIC_OF_MEASURE, Move, Overview
-from foundation_lab.analytics.changes.panels import Panel
 from foundation_lab.analytics.changes.populations import NAMES
 from foundation_lab.analytics.changes.redaction import for_pages
-from foundation_lab.analytics.changes.wording import panel_title, unit_of as unit_of_metric
-from foundation_lab.analytics.plots.seed_plots import BANDS, add_with_band
-from foundation_lab.charts.drawing.canvas import Canvas, empty_chart
+from foundation_lab.analytics.changes.wording import panel_title, unit_of
+from foundation_lab.analytics.plots.analysis_curves import BANDS
+from foundation_lab.charts.drawing.canvas import empty_chart
 from foundation_lab.charts.drawing.chart import Axis
 from foundation_lab.charts.drawing.incidents import faults_of
-from foundation_lab.charts.drawing.marks import Line, Marker, period
-from foundation_lab.charts.drawing.texts import shortened
-from foundation_lab.charts.drawing.timeline import TimeColumn, time_axis
-from foundation_lab.charts.palette import BLACK, BLUE, GREY, RED, translucent
+from foundation_lab.charts.drawing.timeline import TimeColumn
+from foundation_lab.charts.palette import BLACK, BLUE, GREY, RED
+from foundation_lab.charts.shapes.curves import Curve, Panel, Span
+from foundation_lab.charts.shapes.lines import lines
 from foundation_lab.prose import plain
-from foundation_lab.units.formatting import plural, unit_of
-from foundation_lab.units.values import PER_SECOND, SECONDS, SHARE
+from foundation_lab.units.formatting import plural
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
-
     from foundation_lab.analytics.changes.result import Change, Changes
     from foundation_lab.charts.drawing.chart import Chart
-
-MAX_PANELS: Final = 8
-
-_LONGEST_HEADING: Final = 125
-_HEADING_ROOM: Final = 16
-"""The pixels that keep the first panel's heading apart from the subtitle."""
+    from foundation_lab.charts.shapes.scale import Data
 
 _TITLE: Final = "What changed, and for whom"
 _AXIS_NAMES: Final = {
@@ -58,94 +49,75 @@ def changes(result: Changes) -> Chart:
         return _of_findings(result)
     chart = _of_simulations(result, result._overview)
     notes = (result._overview.scope, *chart.notes, *result.cautions)
-    return replace(chart, finding=result.headline.removesuffix("."), notes=notes)
+    return replace(chart, finding=result.headline, notes=notes)
 
 
 def _of_findings(result: Changes) -> Chart:
     changed = (*result.findings, *result.undecided)
-    shown = (changed or result.overall)[:MAX_PANELS]
+    shown = changed or result.overall
     if not shown:
         return empty_chart(_TITLE, result.sentences[0])
-    blocks = len(shown[0].blocks)
-    half = blocks / 2
-    time = Axis(
-        range=(0, blocks),
-        ticks=(half / 2, half * 3 / 2),
-        tick_labels=("before", "after"),
-        grid=None,
-    )
+    in_model_time, blocks = shown[0].in_model_time, len(shown[0].blocks)
+    time = TimeColumn(pl.Series([0.0]), in_model_time=in_model_time)
+    time.axis = replace(time.axis, from_zero=True)
     has_one_clock = all(each.blocks["time"].count() for each in shown)
-    if has_one_clock:
-        time = time_axis(None, None, in_model_time=shown[0].in_model_time)
-        time = replace(time, from_zero=True)
-    panels = [
-        (
-            change,
-            _scale(change),
-            f"{'undecided: ' * (change in result.undecided)}{change._subject}: {change.summary}",
-        )
-        for change in shown
-    ]
-    canvas = Canvas(_TITLE, time, headings=[""] * len(panels), panel_height=150, gap=55)
-    if not changed:
-        canvas.notes.append("no group changed by more than it varies over time")
-    if len(changed) > MAX_PANELS:
-        canvas.notes.append(f"the first {MAX_PANELS} of {len(changed)} findings")
-    for panel, (change, (name, unit, factor), _) in enumerate(panels):
-        canvas.set_axes(panel, y=Axis(f"{name} ({unit})", from_zero=True))
+    if not has_one_clock:
+        middles = (blocks / 4, blocks * 3 / 4)
+        time.axis = Axis(range=(0, blocks), ticks=middles, tick_labels=NAMES, grid=None)
+    panels = []
+    for change in shown:
+        heading = f"{change._subject}: {change.summary}"
+        heading = f"undecided: {heading}" if change in result.undecided else heading
+        is_regression = change in result.regressions
+        panel = _of_slice(change, heading, is_regression=is_regression)
         if not has_one_clock:
-            canvas.annotate(period(half, blocks, translucent(GREY, 0.1), panel=panel))
-        lines = _over_each_other if has_one_clock else _one_after_the_other
-        for line in lines(change, is_regression=change in result.regressions):
-            canvas.add(_scaled(line, panel, unit, factor))
-    return _with_headings(canvas.finish().dated_by("end"), [heading for *_, heading in panels])
+            curves = _one_after_the_other(change, is_regression=is_regression)
+            panel = replace(panel, curves=curves, spans=[Span(blocks / 2, blocks)])
+        panels.append(panel)
+    notes = [] if changed else ["no group changed by more than it varies over time"]
+    return lines(_TITLE, time, panels, notes=notes, dated_by="end", in_model_time=in_model_time)
 
 
 def _of_simulations(result: Changes, found: Overview) -> Chart:
-    """Return a panel for each metric that moved most, and for each slice."""
-    shown: list[Panel | Change] = [*found.panels, *found.slices]
-    hidden, in_model_time = len(shown) - MAX_PANELS, found.write.in_model_time
-    shown = shown[:MAX_PANELS]
-    if not shown:
+    """Return a panel for each metric that moved most and for each slice, the headline's first."""
+    write = found.write
+    panels = [
+        (each.move, _of_stream(each, has_regression=bool(result.regressions)))
+        for each in found.panels
+    ]
+    for change in found.slices:
+        move = Move.of_slice(change)
+        panel = _of_slice(change, panel_title(move, write), is_regression=change.is_regression)
+        panels.append((move, replace(panel, spans=[Span(*change.period)] if change.period else [])))
+    if not panels:
         return empty_chart(_TITLE, plain(result.headline))
+    leading = list(map(_subject, found.leading))
+    panels.sort(key=lambda pair: _subject(pair[0]) not in leading)
+
+    notes = [BANDS] if found.has_seeds else []
+    if found.slices:
+        notes.append("groups within a stream are dated by their end")
+    if any(panel.metric == "throughput" for panel in found.panels):
+        notes.append("throughput is dated by the end")
     span = pl.Series([time for run in found.backdrops for time in run.horizon], dtype=pl.Float64)
-    runs = [TimeColumn(span, in_model_time=in_model_time, backdrop=run) for run in found.backdrops]
-    axis = time_axis(None, found.write.clock._unit, in_model_time=in_model_time)
-    time = runs[-1] if runs else replace(axis, from_zero=True)
-    canvas = Canvas(_TITLE, time, headings=[""] * len(shown), panel_height=190, gap=60)
-    canvas.notes += [BANDS] * found.has_seeds
-    canvas.notes += [f"{hidden} further changes are not drawn"] if hidden > 0 else []
-    canvas.notes += ["groups within a stream are dated by their end"] * bool(found.slices)
-    if any(panel.metric == "throughput" for panel in found.panels[:MAX_PANELS]):
-        canvas.notes.append("throughput is dated by the end")
-    headings = []
-    for place, subject in enumerate(shown):
-        if isinstance(subject, Panel):
-            longest = np.nan_to_num(subject.course.select(NAMES).to_numpy()).max()
-            name, unit, factor = _scale_of(subject.metric, longest, in_model_time=in_model_time)
-            lines = _of_panel(subject, has_regression=bool(result.regressions))
-            headings.append(subject.text)
-        else:
-            name, unit, factor = _scale(subject)
-            lines = _over_each_other(subject, is_regression=subject.is_regression)
-            headings.append(panel_title(Move.of_slice(subject), found.write))
-        canvas.set_axes(place, y=Axis(f"{name} ({unit})" if unit else name, from_zero=True))
-        if subject.period:
-            canvas.annotate(period(*subject.period, translucent(GREY, 0.15), panel=place))
-        for side, line in enumerate(lines):
-            scaled = _scaled(line, place, unit, factor)
-            if isinstance(subject, Panel) and found.has_seeds:
-                low, high = (subject.course[f"{NAMES[side]}_{end}"] for end in ("low", "high"))
-                add_with_band(canvas, scaled, low.to_numpy() * factor, high.to_numpy() * factor)
-            else:
-                canvas.add(scaled)
-    chart = canvas.finish().dated_by("start")
-    return _with_headings(_with_faults_of(runs[0], chart) if runs else chart, headings)
+    runs = [
+        TimeColumn(span, in_model_time=write.in_model_time, backdrop=run, unit=write.clock._unit)
+        for run in found.backdrops or [None]
+    ]
+    runs[-1].axis = replace(runs[-1].axis, from_zero=True)
+    chart = lines(
+        _TITLE,
+        runs[-1],
+        [panel for _, panel in panels],
+        notes=notes,
+        dated_by="start",
+        in_model_time=write.in_model_time,
+    )
+    return _with_faults_of(runs[0], chart)
 
 
-def _scaled(line: Line, panel: int, unit: str, factor: float) -> Line:
-    values = np.asarray(line.y, dtype=np.float64) * factor
-    return replace(line, y=values, panel=panel, unit=unit, marker=Marker(4))
+def _subject(move: Move) -> tuple[object, ...]:
+    return move.row.setting, move.row.name, move.row.period, move.metric
 
 
 def _with_faults_of(before: TimeColumn, chart: Chart) -> Chart:
@@ -157,66 +129,56 @@ def _with_faults_of(before: TimeColumn, chart: Chart) -> Chart:
     return replace(chart, faults=faults, notes=(*chart.notes, *notes))
 
 
-def _with_headings(chart: Chart, texts: Sequence[str]) -> Chart:
-    """Return a chart with sentences above its panels, which are too long for a canvas."""
-    panels = [
-        replace(panel, heading=shortened(text, _LONGEST_HEADING))
-        for panel, text in zip(chart.panels, texts, strict=True)
+def _of_stream(panel: of_streams.Panel, *, has_regression: bool) -> Panel:
+    course, period = panel.course, panel.move.row.period
+    sides = [
+        _before(course["time"], course["before"]),
+        _after(course["time"], course["after"], is_regression=panel.is_harm and has_regression),
     ]
-    margins = chart.margins._replace(top=chart.margins.top + _HEADING_ROOM)
-    return replace(chart, panels=panels, margins=margins, height=chart.height + _HEADING_ROOM)
+    if "before_low" in course.columns:
+        sides = [
+            replace(side, interval=(course[f"{name}_low"], course[f"{name}_high"]))
+            for side, name in zip(sides, NAMES, strict=True)
+        ]
+    spans = [Span(*period)] if period else []
+    quantity = _quantity(panel.metric)
+    return Panel(panel.text, unit_of(panel.metric), sides, quantity=quantity, spans=spans)
 
 
-def _of_panel(panel: Panel, *, has_regression: bool) -> list[Line]:
-    time, before, after = panel.course.select("time", *NAMES).to_numpy().T
-    is_regression = panel.is_harm and has_regression
-    label, colour = ("after, a regression", RED) if is_regression else ("after", BLUE)
-    return [
-        Line("before", time, before, BLACK, dash="dash"),
-        Line(label, time, after, colour, width=2),
-    ]
-
-
-def _over_each_other(change: Change, *, is_regression: bool) -> list[Line]:
+def _of_slice(change: Change, heading: str, *, is_regression: bool) -> Panel:
     """Return a line for each side; with a group, also one for the others afterwards."""
     before, after = change.blocks.partition_by("side", maintain_order=True)
-    label, colour = ("after, a regression", RED) if is_regression else ("after", BLUE)
-    lines = [
-        Line("before", before["time"].to_numpy(), before["slice"].to_numpy(), BLACK, dash="dash"),
-        Line(label, after["time"].to_numpy(), after["slice"].to_numpy(), colour, width=2),
+    curves = [
+        _before(before["time"], before["slice"]),
+        _after(after["time"], after["slice"], is_regression=is_regression),
     ]
     if after["others"].count():
-        points = after["time"].to_numpy(), after["others"].to_numpy()
-        lines.append(Line(f"other {plural(change.noun)}, after", *points, GREY))
-    return lines
+        name = f"other {plural(change.noun)}, after"
+        curves.append(Curve(name, after["time"], after["others"], colour=GREY, width=1.5))
+    quantity = plural(change.noun) if change.measure == "rate" else _quantity(change.measure)
+    unit = unit_of(METRIC_OF_MEASURE.get(change.measure, change.measure))
+    return Panel(heading, unit, curves, quantity=quantity)
 
 
-def _one_after_the_other(change: Change, *, is_regression: bool) -> list[Line]:
+def _one_after_the_other(change: Change, *, is_regression: bool) -> list[Curve]:
     """Return a line through both sides for the group, and one for the others."""
-    middles = change.blocks["block"].to_numpy() + 0.5
     own = ("regression", RED) if is_regression else (f"these {plural(change.noun)}", BLUE)
     styles = {"others": (f"other {plural(change.noun)}", GREY), "slice": own}
     return [
-        Line(label, middles, change.blocks[column].to_numpy(), colour)
+        Curve(label, change.blocks["block"] + 0.5, change.blocks[column], colour=colour)
         for column, (label, colour) in styles.items()
         if change.blocks[column].count()
     ]
 
 
-def _scale(change: Change) -> tuple[str, str, float]:
-    longest = max(change.before, change.after)
-    name, unit, factor = _scale_of(change.measure, longest, in_model_time=change.in_model_time)
-    return plural(change.noun) if change.measure == "rate" else name, unit, factor
+def _before(times: Data, values: Data) -> Curve:
+    return Curve("before", times, values, colour=BLACK, dash="dash", width=1.5)
 
 
-def _scale_of(metric: str, longest: float, *, in_model_time: bool) -> tuple[str, str, float]:
-    """Return what the vertical axis shows, its unit, and the factor that converts to the unit."""
-    name = _AXIS_NAMES.get(metric, metric.replace("_", " "))
-    unit = unit_of_metric(METRIC_OF_MEASURE.get(metric, metric))
-    if unit == PER_SECOND:
-        return name, "per model unit" if in_model_time else "1/s", 1
-    if unit != SECONDS:
-        return (name, "%", 100) if unit == SHARE else (name, "", 1)
-    if in_model_time:
-        return name, "model units", 1
-    return name, unit_of(longest).symbol, 1 / unit_of(longest).seconds
+def _after(times: Data, values: Data, *, is_regression: bool | None) -> Curve:
+    name, colour = ("after, a regression", RED) if is_regression else ("after", BLUE)
+    return Curve(name, times, values, colour=colour, width=2)
+
+
+def _quantity(metric: str) -> str:
+    return _AXIS_NAMES.get(metric, metric.replace("_", " "))

@@ -1,112 +1,145 @@
-"""Plots of the rows of `time_series`, in which each series has its own unit."""
+"""Plots of results by window: `time_series`, the warm-up of a sweep, and `heat_map`."""
 
 from __future__ import annotations
 
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
+import numpy as np
 import polars as pl
 
-from foundation_lab.analytics.plots.parts import (
-    MOST_LINES,
-    PANEL_HEIGHT,
-    add_line,
-    floats,
-    line_of_windows,
-    over_time,
-)
-from foundation_lab.analytics.runs import RUN
-from foundation_lab.charts.drawing.chart import Axis
-from foundation_lab.charts.drawing.labels import labels_of
+from foundation_lab.analytics.plots.analysis_curves import BANDS
+from foundation_lab.analytics.plots.columns import groups_of, sampled, time_of_frame, unit_of_column
+from foundation_lab.analytics.runs import RUN, AcrossSeeds
+from foundation_lab.charts.drawing.canvas import empty_chart
 from foundation_lab.charts.palette import SERIES_COLOURS
-from foundation_lab.units.formatting import unit_of
-from foundation_lab.units.values import SECONDS, SHARE
+from foundation_lab.charts.shapes import heat_map as shape
+from foundation_lab.charts.shapes.curves import Curve, Panel, Span
+from foundation_lab.charts.shapes.lines import lines
+from foundation_lab.charts.shapes.scale import floats
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
-
     from foundation_lab.analytics.display import About
     from foundation_lab.charts.drawing.chart import Chart
 
+_TITLE: Final = "Series over time"
+
 _MOST_PANELS: Final = 11
 """One for each measure of streams and services."""
-
-_SMALL_PANEL: Final = 130
-_HALF_PANEL: Final = 190
-
-_LINE: Final = "__line"
 
 
 def time_series(rows: pl.DataFrame, about: About) -> Chart:
     """Return a panel for each measure, with a line for each subject; of runs, for each series."""
     heading, line = ("series", RUN) if RUN in rows.columns else ("measure", "subject")
-    rows = rows.with_columns(pl.col(line).cast(pl.String).fill_null("").alias(_LINE))
+    about = _with_model_time(rows, about)
+    rows = rows.with_columns(pl.col(line).cast(pl.String).fill_null(""))
     notes = []
     shown = rows.filter((pl.col("value") != 0).any().over("series"))
     if shown.is_empty():
         shown = rows
     elif zeros := rows["series"].n_unique() - shown["series"].n_unique():
         notes.append(f"not drawn: {zeros:,} all-zero series")
-    names = _largest_lines(shown, heading)
-    if len(names) < shown[_LINE].n_unique():
-        notes.append(f"{len(names)} of {shown[_LINE].n_unique():,} {line}s")
-    parts = shown.filter(pl.col(_LINE).is_in(names)).partition_by(heading, maintain_order=True)
-    if len(parts) > _MOST_PANELS:
-        notes.append(f"the first {_MOST_PANELS} of {len(parts):,} panels")
-    panels = {part[heading][0]: part for part in parts[:_MOST_PANELS]}
-    chart = _in_panels(panels, names, about, notes)
-    return chart.dated_by("start") if "stream" in shown["role"] else chart
+    if (count := shown[line].n_unique()) > len(SERIES_COLOURS):
+        notes.append(f"{len(SERIES_COLOURS)} of {count:,} {line}s")
+        shown = shown.filter(pl.col(line).is_in(_largest_lines(shown, heading, line)))
+    panels = []
+    for name, own in groups_of(shown, [heading]):
+        unit = own["unit"][0] or ""  # a file does not tell an empty text from a missing one
+        curves = [_windows(subject, part, about) for subject, part in groups_of(own, [line])]
+        # A metric of unknown meaning, such as a temperature, may have no natural zero.
+        panels.append(Panel(name, unit, curves, from_zero=bool(unit)))
+    return lines(
+        _TITLE,
+        time_of_frame(shown["time"], about),
+        panels,
+        notes=notes,
+        dated_by="start" if "stream" in shown["role"] else "",
+        most_panels=_MOST_PANELS,
+    )
 
 
-def _largest_lines(rows: pl.DataFrame, heading: str) -> list[str]:
-    """Return the names that get a colour; of too many, streams and the highest lines."""
+def series_across_seeds(rows: pl.DataFrame, about: About) -> Chart:
+    """Return the `time_series` of a sweep. The columns before `time` are its parameters."""
+    if isinstance(about, AcrossSeeds):
+        return _means(rows.with_columns(setting=pl.Series(about.settings)), about, {})
+    varied = rows.columns[: rows.columns.index("time")]
+    names = [pl.format("{}={}", pl.lit(name), pl.col(name).cast(pl.String)) for name in varied]
+    setting = pl.concat_str(names or [pl.lit("")], separator=", ", ignore_nulls=True)
+    return _means(rows.with_columns(setting=setting), _with_model_time(rows, about), {})
+
+
+def warm_up(rows: pl.DataFrame, about: AcrossSeeds) -> Chart:
+    """Return each stream's latency, with a line where each setting's warm-up ends."""
+    if about.lines is None:
+        return empty_chart(about.title, "The result has no values.")
+    spans: dict[str, list[Span]] = {}
+    ends = rows.select("stream", "warm_up", setting=pl.Series(about.settings))
+    for stream, own in groups_of(ends.filter(pl.col("warm_up") > 0), ["stream"]):
+        spans[stream] = [Span(0, max(own["warm_up"]), "warm-up")]
+        spans[stream] += [Span(end, end, group=setting) for _, end, setting in own.iter_rows()]
+    return _means(about.lines, about, spans)
+
+
+def heat_map(cells: pl.DataFrame, about: About) -> Chart:
+    """Return the number of values by time and interval, with a panel for each group."""
+    panels = []
+    for name, own in groups_of(cells, about.groups):
+        times, lows = (own[column].unique().sort() for column in ("time", "low"))
+        counts = np.zeros((len(lows), len(times)))
+        places = (each.search_sorted(own[each.name]).to_numpy() for each in (lows, times))
+        counts[tuple(places)] = floats(own["count"])
+        if len(times) > 1:  # the times are the starts of the windows
+            times = pl.concat([times, times.tail(1) + times.diff().tail(1)])
+        panels.append(shape.Counts(name, times, [*lows, max(own["high"])], counts))
+    return shape.heat_map(
+        "Distribution over time",
+        time_of_frame(cells["time"], about),
+        panels,
+        about.column or "value",
+        unit_of_column(about, about.column),
+        in_model_time=about.in_model_time,
+    )
+
+
+def _with_model_time(rows: pl.DataFrame, about: About) -> About:
+    has_model_units = rows["unit"].cast(pl.String).str.contains("model time").any()
+    return replace(about, in_model_time=about.in_model_time or has_model_units)
+
+
+def _largest_lines(rows: pl.DataFrame, heading: str, line: str) -> list[str]:
+    """Return the names that get a colour: streams, and then the highest lines."""
     size = pl.col("value").abs()
     sizes = (
         rows.with_columns(height=size / size.max().over(heading))
-        .group_by(_LINE, maintain_order=True)
+        .group_by(line, maintain_order=True)
         .agg(pl.col("height").fill_nan(0).max(), is_stream=(pl.col("role") == "stream").any())
+        .sort("is_stream", "height", descending=True, maintain_order=True)
     )
-    if len(sizes) > MOST_LINES:
-        sizes = sizes.sort("is_stream", "height", descending=True, maintain_order=True)
-    return sizes[_LINE].head(MOST_LINES).to_list()
+    return sizes[line].head(len(SERIES_COLOURS)).to_list()
 
 
-def _in_panels(
-    panels: dict[str, pl.DataFrame],
-    names: Sequence[str],
-    about: About,
-    notes: Sequence[str],
-) -> Chart:
-    in_model_time = about.in_model_time or any(map(_is_in_model_time, panels.values()))
-    canvas, time = over_time(
-        "Series over time",
-        pl.concat(rows["time"] for rows in panels.values()),
-        headings=list(panels),
-        panel_height={1: PANEL_HEIGHT, 2: _HALF_PANEL}.get(len(panels), _SMALL_PANEL),
-        about=replace(about, in_model_time=in_model_time),
-    )
-    canvas.notes += notes
-    colours = dict(zip(names, SERIES_COLOURS, strict=False))
-    labels = labels_of(colours)
-    for panel, rows in enumerate(panels.values()):
-        symbol, size = _unit(rows)
-        # A metric of unknown meaning, such as a temperature, may have no natural zero.
-        canvas.set_axes(panel, y=Axis(symbol, from_zero=bool(symbol)))
-        for (name,), own in rows.group_by(_LINE, maintain_order=True):
-            points = time.at(own["time"]), floats(own["value"]) / size
-            mark = line_of_windows(about)
-            add_line(canvas, mark(labels[name], *points, colours[name], panel=panel, unit=symbol))
-    return canvas.finish(has_joint_tooltip=True)
+def _windows(name: str, rows: pl.DataFrame, about: About) -> Curve:
+    """Return values that stand at the starts of their windows.
+
+    A straight line would rise a window early, before the band of the fault that makes it rise.
+    """
+    starts = rows["time"].drop_nulls().unique().sort()
+    if about.backdrop is None or not about.backdrop.injected or len(starts) < 2:
+        return sampled(name, rows, "time", "value")
+    rows, length = rows.sort("time"), starts.diff().drop_nulls().sort().head(1)
+    return Curve(name, rows["time"], rows["value"], kind="steps", ends=rows["time"] + length)
 
 
-def _is_in_model_time(rows: pl.DataFrame) -> bool:
-    return "model time" in (rows["unit"][0] or "")
-
-
-def _unit(rows: pl.DataFrame) -> tuple[str, float]:
-    """Return the unit in which a series is drawn, and its size in the unit of the values."""
-    unit = rows["unit"][0] or ""  # a file does not tell an empty text from a missing one
-    if unit == SECONDS:
-        symbol, size = unit_of(rows.select(pl.col("value").abs().max()).item() or 0.0)
-        return symbol, size
-    return ("%", 0.01) if unit == SHARE else (unit, 1.0)
+def _means(rows: pl.DataFrame, about: About, spans: dict[str, list[Span]]) -> Chart:
+    """Return a panel for each series, and a colour for each setting. `spans` are by `group`."""
+    panels = []
+    for name, own in groups_of(rows, ["series"]):
+        curves = []
+        for setting, part in groups_of(own, ["setting"]):
+            times, means, *interval = part.sort("time")["time", "value", "low", "high"]
+            label = setting or "mean across seeds"
+            curves.append(Curve(label, times, means, interval=(interval[0], interval[1])))
+        shaded = spans.get(own["group"][0], ()) if spans else ()
+        panels.append(Panel(name, own["unit"][0] or "", curves, spans=shaded))
+    time = time_of_frame(rows["time"], about)
+    return lines(about.title or _TITLE, time, panels, notes=[BANDS], plural="settings")

@@ -14,11 +14,11 @@ from foundation_lab.analytics.named_series.event_series import (
     series_names,
 )
 from foundation_lab.analytics.named_series.table import holds_series, time_series
-from foundation_lab.analytics.plots.parts import LABEL
 from foundation_lab.analytics.runs import RUN
 from foundation_lab.analytics.streams.stream_names import find_stream
 from foundation_lab.analytics.streams.streams import Stream, streams_of
 from foundation_lab.analytics.subjects import note_on_overdue
+from foundation_lab.charts.drawing.labels import numbered
 from foundation_lab.charts.drawing.texts import shortened, stream_words
 from foundation_lab.charts.request_ids import KIND
 from foundation_lab.errors import UnknownName
@@ -104,14 +104,10 @@ def field_of_runs(
 
 def _durations(run: Recording, streams: Sequence[Stream]) -> tuple[pl.DataFrame, About]:
     in_model_time = has_unknown_unit(run)
+    names = [stream_words(each.kind, None if each.is_pooled else each.group) for each in streams]
     rows = pl.concat(
-        _with_ids(stream).with_columns(
-            pl.lit(stream_words(stream.kind, None if stream.is_pooled else stream.group)).alias(
-                LABEL
-            ),
-            stream=pl.lit(stream.words),
-        )
-        for stream in streams
+        _with_ids(stream).with_columns(stream=pl.lit(name))
+        for stream, name in zip(streams, numbered(names), strict=True)
     )
     about = About(
         "calls",

@@ -1,4 +1,4 @@
-"""Plots of how much was used: resources, workers, agents, their messages and language models."""
+"""Plots of results with a row for each resource, agent, step or group."""
 
 from __future__ import annotations
 
@@ -7,209 +7,195 @@ from typing import TYPE_CHECKING, Final
 
 import polars as pl
 
+from foundation_lab.analytics.frames import Timed
 from foundation_lab.analytics.named_series.windows import round_window
-from foundation_lab.analytics.plots import inference
-from foundation_lab.analytics.plots.parts import (
-    MOST_ROWS,
-    ValueAxis,
-    floats,
-    group_labels,
-    over_time,
-)
-from foundation_lab.analytics.plots.utilisation import (
-    PANEL_HEIGHT,
-    PANELS,
-    TITLE,
-    most_loaded,
-    with_lines,
-)
+from foundation_lab.analytics.plots import utilisation
+from foundation_lab.analytics.plots.columns import groups_of, time_of_frame, unit_of_column
 from foundation_lab.analytics.usage.history import OF_SIMPY
-from foundation_lab.charts.drawing.canvas import Canvas
-from foundation_lab.charts.drawing.chart import Axis
-from foundation_lab.charts.drawing.labels import numbered
-from foundation_lab.charts.drawing.marks import Bars
-from foundation_lab.charts.palette import BLUE, GREEN, GREY, ORANGE, RED, SKY
+from foundation_lab.charts.drawing.canvas import MAX_POINTS
+from foundation_lab.charts.drawing.texts import LONGEST_TOOLTIP, call_name, some_names
+from foundation_lab.charts.palette import BLUE, GREEN, GREY, ORANGE, OUTCOME_COLOURS, RED, SKY
+from foundation_lab.charts.shapes import curves
+from foundation_lab.charts.shapes.bars import Bars, Panel, bars
+from foundation_lab.charts.shapes.dots import Column, Dots, dots
+from foundation_lab.charts.shapes.lanes import moments
+from foundation_lab.charts.shapes.lines import lines
+from foundation_lab.telemetry.event import event_text
 from foundation_lab.telemetry.store_facts import QUEUE
-from foundation_lab.units.formatting import unit_of, window_text
+from foundation_lab.units.formatting import window_text
+from foundation_lab.units.values import COUNT, NUMBER, SECONDS, SHARE
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
+    from collections.abc import Sequence
 
     from foundation_lab.analytics.display import About
-    from foundation_lab.charts.drawing.chart import Arrangement, Chart
-
-    Measures = Mapping[str, tuple[pl.Expr, str]]
-    """The bars of a row by name: how each is computed, and its colour."""
+    from foundation_lab.charts.drawing.chart import Chart
 
 _MESSAGE_COLOURS: Final = {"handled": GREEN, "dropped": RED, "waiting": ORANGE, "in_flight": GREY}
 
-_WHOLE: Final = (0, 100)
-"""The range of an axis of percentages."""
-
-_BAR_WIDTH: Final = 0.9
-"""The share of its window that a bar fills, which leaves a gap to the next one."""
-
-_ROW_PIXELS: Final = 32
-"""The height of a row of bars."""
-
-_PANEL_PIXELS: Final = 50
-"""The height of a panel without its rows."""
+_OF_ITEMS: Final = {
+    "mean_wait": "mean_item_wait",
+    "p95_wait": "p95_item_wait",
+    "mean_queue": "mean_level",
+}
+"""What waits in a store that acts as a queue is its items, and not its idle workers."""
 
 
 def resource_usage(usage: pl.DataFrame, about: About) -> Chart:
     """Return the utilisation, the queue and the waits of each resource, as bars or over time."""
     is_of_services = "kind" in usage.columns and not usage["kind"].is_in(OF_SIMPY).all()
-    is_seconds = is_of_services or "mean_wait" in about.seconds
-    usage = _with_items_as_waiters(usage)
-    if "time" in usage.columns:
-        return _usage_over_time(usage, replace(about, in_model_time=not is_seconds))
-    longest = usage.select(pl.max_horizontal("mean_wait", "p95_wait").max()).item() or 0
-    unit, size = unit_of(longest) if is_seconds else ("units of model time", 1)
-    waits = {
-        "mean wait": (pl.col("mean_wait") / size, SKY),
-        "p95 of the waits": (pl.col("p95_wait") / size, ORANGE),
-    }
-    panels: list[tuple[Axis, Measures]] = [
-        (Axis(f"wait ({unit})"), waits),
-        (Axis("mean length of the queue"), {"mean queue": (pl.col("mean_queue"), GREY)}),
-    ]
-    if usage["utilisation"].count():
-        in_use = {"utilisation": (100 * pl.col("utilisation"), BLUE)}
-        panels.insert(0, (Axis("utilisation (%)", range=_WHOLE), in_use))
-    keys = [name for name in ("run", "resource", "owner", "priority") if name in usage.columns]
-    chart = _bars("Utilisation and waits", usage, keys, panels, "group")
-    shown = usage.head(MOST_ROWS)
-    without = shown["resource"].filter(shown["utilisation"].is_null()).unique(maintain_order=True)
-    if without.is_empty() or not usage["utilisation"].count():
-        return chart
-    note = f"no utilisation is known for {', '.join(without)}"  # it would look like 0 %
-    return replace(chart, notes=(*chart.notes, note))
-
-
-def _with_items_as_waiters(usage: pl.DataFrame) -> pl.DataFrame:
-    """Return the figures of a queue's items in place of those of its idle workers."""
-    if "role" not in usage.columns:
-        return usage
-    of_items = {
-        "mean_wait": "mean_item_wait",
-        "p95_wait": "p95_item_wait",
-        "mean_queue": "mean_level",
-    }
-    return usage.with_columns(
+    in_model_time = not (is_of_services or "mean_wait" in about.seconds)
+    usage = usage.with_columns(
         pl.when(role=QUEUE).then(of_item).otherwise(name).alias(name)
-        for name, of_item in of_items.items()
-        if {name, of_item} <= set(usage.columns)
+        for name, of_item in _OF_ITEMS.items()
+        if {"role", name, of_item} <= set(usage.columns)
     )
-
-
-def _usage_over_time(usage: pl.DataFrame, about: About) -> Chart:
-    canvas, time = over_time(
-        TITLE,
-        usage["time"],
-        headings=[""] * len(PANELS),
-        panel_height=PANEL_HEIGHT,
-        about=about,
-    )
-    keys = [name for name in ("run", "resource") if name in usage.columns]
-    rows = usage.with_columns(name=pl.concat_str(keys, separator=", "))
-    means = rows.group_by("name", maintain_order=True).agg(pl.mean("mean_queue", "utilisation"))
-    chosen = most_loaded(canvas.notes, floats(means["mean_queue"]), floats(means["utilisation"]))
-    lines = {}
-    for name in means["name"].gather(chosen):
-        own = rows.filter(name=name).sort("time")
-        lines[name] = {"time": time.at(own["time"])} | {each: floats(own[each]) for each in PANELS}
-    return with_lines(canvas, lines, wait_unit="model units" if about.in_model_time else None)
+    if "time" in usage.columns:
+        keys = [name for name in ("run", "resource") if name in usage.columns]
+        time = time_of_frame(usage["time"], replace(about, in_model_time=in_model_time))
+        rows = usage.with_columns(name=pl.concat_str(keys, separator=", "))
+        return utilisation.over_time(rows, time, in_model_time=in_model_time)
+    waits = [
+        Bars("mean wait", usage["mean_wait"], SKY),
+        Bars("p95 wait", usage["p95_wait"], ORANGE),
+    ]
+    panels = [
+        *_utilisation(usage),
+        Panel("wait", SECONDS, waits),
+        Panel("mean queue length", NUMBER, [Bars("", usage["mean_queue"], GREY)]),
+    ]
+    notes = []
+    if 0 < usage["utilisation"].count() < len(usage):  # it would look like 0 %
+        unknown = usage["resource"].filter(usage["utilisation"].is_null())
+        notes.append(f"no utilisation is known for {some_names(unknown)}")
+    keys = [name for name in ("run", "resource", "owner", "priority") if name in usage.columns]
+    names = _names(usage, keys)
+    return bars("Utilisation and waits", names, panels, notes=notes, in_model_time=in_model_time)
 
 
 def worker_pools(pools: pl.DataFrame, _about: About) -> Chart:
     """Return how busy the workers of each server were, and with what."""
-    own, waiting = pl.col("own_work"), pl.col("waiting").fill_null(0)
-    shares = {
-        "own work": (100 * own, GREEN),
-        "the call that they waited for most": (100 * waiting, ORANGE),
-        "other calls": (100 * (1 - own - waiting).clip(lower_bound=0), GREY),
-    }
-    panels: list[tuple[Axis, Measures]] = [
-        (Axis("share of the busy time (%)", range=_WHOLE), shares)
+    own, waiting = pools["own_work"], pools["waiting"].fill_null(0)
+    shares = [
+        Bars("own work", own, GREEN),
+        Bars("the call that they waited for most", waiting, ORANGE),
+        Bars("other calls", (1 - own - waiting).clip(lower_bound=0), GREY),
     ]
-    if pools["utilisation"].count():
-        in_use = {"utilisation": (100 * pl.col("utilisation"), BLUE)}
-        panels.insert(0, (Axis("utilisation (%)", range=_WHOLE), in_use))
-    name = pl.concat_str("service", "waits_for", separator=" → ", ignore_nulls=True)
-    return _bars(
-        "How busy the workers were", pools.with_columns(name), ["service"], panels, "stack"
-    )
+    panels = [*_utilisation(pools), Panel("share of the busy time", SHARE, shares, floor=1)]
+    names = pools.select(pl.concat_str("service", "waits_for", separator=" → ", ignore_nulls=True))
+    return bars("How busy the workers were", names["service"].to_list(), panels, is_stacked=True)
 
 
 def agent_activity(agents: pl.DataFrame, _about: About) -> Chart:
     """Return the numbers of messages from and to each agent."""
-    counts = {
-        "sent": (pl.col("sent"), BLUE),
-        "handled": (pl.col("handled"), GREEN),
-        "dropped on the way to it": (pl.col("dropped"), RED),
-    }
-    return _bars("Messages of each agent", agents, ["agent"], [(Axis("messages"), counts)], "group")
+    counts = [
+        Bars("sent", agents["sent"], BLUE),
+        Bars("handled", agents["handled"], GREEN),
+        Bars("dropped on the way to it", agents["dropped"], RED),
+    ]
+    names = _names(agents, ["agent"])
+    return bars("Messages of each agent", names, [Panel("messages", COUNT, counts)])
 
 
 def model_usage(usage: pl.DataFrame, _about: About) -> Chart:
     """Return the tokens of each group."""
-    tokens = {
-        "prompt": (pl.col("prompt_tokens"), BLUE),
-        "completion": (pl.col("completion_tokens"), ORANGE),
-    }
-    groups = usage.columns[: usage.columns.index("calls")]
-    return _bars("Use of language models", usage, groups, [(Axis("tokens"), tokens)], "stack")
+    tokens = [
+        Bars("prompt", usage["prompt_tokens"], BLUE),
+        Bars("completion", usage["completion_tokens"], ORANGE),
+    ]
+    names = _names(usage, usage.columns[: usage.columns.index("calls")])
+    return bars("Use of language models", names, [Panel("tokens", COUNT, tokens)], is_stacked=True)
 
 
 def messages(rows: pl.DataFrame, about: About) -> Chart:
     """Return the number of messages in each window of time, by outcome."""
     sent = rows.select("outcome", time="sent")
     length = round_window(sent)
-    middles = sent.with_columns(((pl.col("time") / length).floor() + 0.5) * length)
-    counts = middles.group_by("outcome", "time").len().sort("time")
-    canvas, time = over_time(
-        "Messages", counts["time"], Axis(f"sent in {window_text(length)}"), about=about
+    starts = sent.with_columns((pl.col("time") / length).floor() * length)
+    counts = dict(groups_of(starts.group_by("outcome", "time").len().sort("time"), ["outcome"]))
+    stacked = [
+        curves.Curve(
+            outcome.replace("_", " "),
+            own["time"],
+            own["len"],
+            kind="bars",
+            ends=own["time"] + length,
+            colour=colour,
+        )
+        for outcome, colour in _MESSAGE_COLOURS.items()
+        if (own := counts.get(outcome)) is not None
+    ]
+    panel = curves.Panel("", COUNT, stacked, quantity=f"sent in {window_text(length)}")
+    return lines("Messages", time_of_frame(sent["time"], about), [panel])
+
+
+def critical_path(given: pl.DataFrame, _about: About) -> Chart:
+    """Return the steps of a request as bars over time, in the rows of their services."""
+    steps = Timed.of(given, column="duration", also=["start"]).rows.sort("start")
+    names = _call_names(steps)
+    order = {name: row for row, name in enumerate(dict.fromkeys(names))}
+    steps = steps.with_columns(
+        pl.col("start") - pl.min("start"), row=pl.Series([order[name] for name in names])
     )
-    (width,) = time.at(pl.Series([_BAR_WIDTH * length]))
-    for outcome, colour in _MESSAGE_COLOURS.items():
-        if len(own := counts.filter(outcome=outcome)):
-            name = outcome.replace("_", " ")
-            canvas.add(Bars(name, time.at(own["time"]), floats(own["len"]), colour, width=width))
-    return canvas.finish()
+    parts = [
+        Bars(outcome, own["duration"], colour, own["row"].to_list(), own["start"])
+        for outcome, colour in OUTCOME_COLOURS.items()
+        if len(own := steps.filter(outcome=outcome))
+    ]
+    panel = Panel("time since the start", SECONDS, parts)
+    return bars("What the request waited for", list(order), [panel])
 
 
-def figures_of_groups(table: pl.DataFrame, about: About, column: str | None) -> Chart:
-    """Return a panel of bars for each figure of a table that has no plot of its own."""
-    figures = inference.measures(table, about) if column is None else [column]
-    inference.require_measures(table, figures)
-    panels: list[tuple[Axis, Measures]] = []
-    for name in [each for each in figures if each != "count"] or figures:
-        is_seconds = name in about.seconds
-        axis = ValueAxis(replace(about, column=name, is_seconds=is_seconds), table[name])
-        lengths = pl.lit(pl.Series(axis.at(table[name].head(MOST_ROWS))))
-        panels.append((Axis(axis.title), {name: (lengths, BLUE)}))
-    return _bars(about.title, table, about.groups, panels, "group")
+def self_times(calls: pl.DataFrame, _about: About) -> Chart:
+    """Return the sum of the self times of each service, the largest first."""
+    totals = (
+        calls.group_by("kind", "service")
+        .agg(pl.col("self_time").sum())
+        .sort("self_time", "kind", "service", descending=[True, False, False])
+    )
+    panel = Panel("total self time", SECONDS, [Bars("", totals["self_time"])])
+    return bars("Self time of the services", _call_names(totals), [panel])
 
 
-def _bars(
-    title: str,
-    rows: pl.DataFrame,
-    keys: Sequence[str],
-    panels: Sequence[tuple[Axis, Measures]],
-    arrangement: Arrangement,
-) -> Chart:
-    """Return panels above each other, each with a row of bars for each row of a frame."""
-    shown = rows.head(MOST_ROWS)
-    names = numbered(group_labels(shown, keys))
-    y = Axis(scale="category", categories=names, is_reversed=True)
-    height = _PANEL_PIXELS + _ROW_PIXELS * len(names)
-    canvas = Canvas(title, y=y, headings=[""] * len(panels), panel_height=height, gap=80)
-    if len(shown) < len(rows):
-        canvas.notes.append(f"the first {len(shown)} of {len(rows)} rows")
-    for panel, (x, measures) in enumerate(panels):
-        canvas.set_axes(panel, x=x)
-        for name, (measure, colour) in measures.items():
-            lengths = floats(shown.select(measure).to_series())
-            bars = Bars(name, names, lengths, colour, is_horizontal=True, panel=panel)
-            canvas.add(replace(bars, in_legend=len(measures) > 1))
-    return canvas.finish(bars=arrangement)
+def events(rows: pl.DataFrame, about: About) -> Chart:
+    """Return events over time, in the rows of their services."""
+    shown = rows.head(MAX_POINTS)
+    notes = [f"the first {len(shown):,} of {len(rows):,} events"] if len(shown) < len(rows) else []
+    return moments(
+        "Events",
+        time_of_frame(shown["time"], replace(about, backdrop=None, clock_unit=about.shown_unit)),
+        shown["time"],
+        shown["service"].fill_null("-").to_list(),
+        [event_text(name) for name in shown["event"]],
+        notes=notes,
+    )
+
+
+def means(rows: pl.DataFrame, about: About) -> Chart:
+    """Return means with their intervals."""
+    unit = unit_of_column(about, about.column)
+    found = Dots("", range(len(rows)), rows["mean"], interval=(rows["low"], rows["high"]))
+    column = Column(about.column or "value", unit, [found], is_magnitude=unit == SECONDS)
+    return dots("Means", _names(rows, about.groups), [column], in_model_time=about.in_model_time)
+
+
+def metrics_of_groups(table: pl.DataFrame, about: About, columns: Sequence[str]) -> Chart:
+    """Return a panel of bars for each column of a table that has no plot of its own."""
+    panels = [Panel(name, unit_of_column(about, name), [Bars("", table[name])]) for name in columns]
+    return bars(about.title, _names(table, about.groups), panels, in_model_time=about.in_model_time)
+
+
+def _utilisation(rows: pl.DataFrame) -> list[Panel]:
+    if not rows["utilisation"].count():
+        return []
+    return [Panel("utilisation", SHARE, [Bars("", rows["utilisation"])], floor=1)]
+
+
+def _names(rows: pl.DataFrame, keys: Sequence[str]) -> list[str]:
+    if not keys:
+        return ["all"] * len(rows)
+    return [" ".join(map(str, key)) for key in rows.select(keys).iter_rows()]
+
+
+def _call_names(calls: pl.DataFrame) -> list[str]:
+    return [call_name(call, LONGEST_TOOLTIP) for call in calls.iter_rows(named=True)]

@@ -2,33 +2,40 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from datetime import timedelta
 from typing import Final
 
 import numpy as np
+import polars as pl
 
 from foundation_lab.analytics.frames import require_recording
 from foundation_lab.analytics.usage.history import Array
 from foundation_lab.analytics.usage.reading import Usage
-from foundation_lab.charts.drawing.canvas import Canvas, empty_chart
-from foundation_lab.charts.drawing.chart import Axis, Chart
-from foundation_lab.charts.drawing.labels import labels_of
-from foundation_lab.charts.drawing.marks import Line, Marker
+from foundation_lab.charts.drawing.canvas import empty_chart
+from foundation_lab.charts.drawing.chart import Chart
 from foundation_lab.charts.drawing.texts import shortened
-from foundation_lab.charts.drawing.timeline import Timeline
-from foundation_lab.charts.palette import SERIES_COLOURS
+from foundation_lab.charts.drawing.timeline import TimeColumn, Timeline
+from foundation_lab.charts.shapes.curves import Curve, Panel
+from foundation_lab.charts.shapes.lines import lines
+from foundation_lab.charts.shapes.scale import floats
+from foundation_lab.charts.shapes.time import Time
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.time_units import has_unknown_unit
-from foundation_lab.units.formatting import duration_text, number_text, unit_of
+from foundation_lab.units.formatting import model_time_text
+from foundation_lab.units.values import NUMBER, SECONDS, SHARE
 
-TITLE: Final = "Utilisation, queues and waits"
+_TITLE: Final = "Utilisation, queues and waits"
 
-MOST_RESOURCES: Final = 6
+_MOST_RESOURCES: Final = 6
 """More lines than this cannot be told apart in one panel."""
 
-PANELS: Final = ("utilisation", "mean_queue", "mean_wait")
-PANEL_HEIGHT: Final = 130
+_PANELS: Final = {
+    "utilisation": ("busy", SHARE),
+    "mean_queue": ("in the queue", NUMBER),
+    "mean_wait": ("wait", SECONDS),
+}
+"""The quantity and the unit of each metric."""
 
 
 def utilisation(
@@ -73,63 +80,64 @@ def _chart(
     figures = {name: values[usage.by_role.places] for name, values in usage.figures_by_role.items()}
     used = np.flatnonzero((figures["requests"] > 0) | (figures["mean_level"] > 0))
     if not len(used) or usage.last <= usage.first:
-        return empty_chart(TITLE, "No service or resource with slots was used in this recording.")
-    timeline = Timeline(recording, wall_clock=wall_clock)
-    in_model_time = has_unknown_unit(recording)
+        return empty_chart(_TITLE, "No service or resource with slots was used in this recording.")
+    timeline, in_model_time = (
+        Timeline(recording, wall_clock=wall_clock),
+        has_unknown_unit(recording),
+    )
     window = timeline.window(window)
     edges = usage.edges(window)
-    middles = (edges[:-1] + edges[1:]) / 2
-    x = Axis("time (model units)") if in_model_time else timeline
-    width_text = number_text(window) if in_model_time else duration_text(window)
-    notes = [f"means in windows of {width_text}"]
-    chosen = used[most_loaded(notes, figures["mean_queue"][used], figures["utilisation"][used])]
+    notes = [f"means in windows of {model_time_text(window, in_model_time=in_model_time)}"]
+    chosen = used[_most_loaded(notes, figures["mean_queue"][used], figures["utilisation"][used])]
     windows = usage.in_windows_by_role(edges, chosen)
-    panels = [name for name in PANELS if has_all_panels or (windows[name].round(9) > 0).any()]
-    if not panels:
-        return empty_chart(TITLE, "No resource had a limit or a queue.")
-    canvas = Canvas(TITLE, x, headings=[""] * len(panels), panel_height=PANEL_HEIGHT)
-    canvas.notes += notes if "mean_queue" in panels else [*notes, "nothing waited in a queue"]
-    times = middles if in_model_time else timeline.at(middles)
-    lines = {
-        usage.history.resources[number].name: {"time": times}
-        | {name: windows[name].reshape(len(chosen), -1)[place] for name in PANELS}
-        for place, number in enumerate(chosen)
-    }
-    return with_lines(canvas, lines, "model units" if in_model_time else None, panels)
+    metrics = [name for name in _PANELS if has_all_panels or (windows[name].round(9) > 0).any()]
+    if not metrics:
+        return empty_chart(_TITLE, "No resource had a limit or a queue.")
+    if "mean_queue" not in metrics:
+        notes.append("nothing waited in a queue")
+    names = [usage.history.resources[number].name for number in chosen]
+    rows = pl.DataFrame({name: windows[name] for name in _PANELS}).with_columns(
+        name=pl.Series(np.repeat(names, len(edges) - 1)),
+        time=np.tile((edges[:-1] + edges[1:]) / 2, len(names)),
+    )
+    time = TimeColumn(rows["time"], in_model_time=True) if in_model_time else timeline
+    return _lines(rows, names, time, metrics, notes, in_model_time=in_model_time)
 
 
-def most_loaded(notes: list[str], queues: Array, utilisations: Array) -> Array:
+def over_time(rows: pl.DataFrame, time: Time, *, in_model_time: bool) -> Chart:
+    """Return the chart of `resource_usage` with windows, whose rows have a `name`."""
+    notes: list[str] = []
+    means = rows.group_by("name", maintain_order=True).agg(pl.mean("mean_queue", "utilisation"))
+    chosen = _most_loaded(notes, floats(means["mean_queue"]), floats(means["utilisation"]))
+    names = means["name"].gather(chosen).to_list()
+    return _lines(rows.sort("time"), names, time, [*_PANELS], notes, in_model_time=in_model_time)
+
+
+def _most_loaded(notes: list[str], queues: Array, utilisations: Array) -> Array:
     """Return the places of the resources to draw, and add a note if others are left out."""
-    if len(queues) > MOST_RESOURCES:
-        notes.append(f"the {MOST_RESOURCES} of {len(queues):,} with the longest queues")
-    return np.lexsort((-utilisations, -queues))[:MOST_RESOURCES]
+    if len(queues) > _MOST_RESOURCES:
+        notes.append(f"the {_MOST_RESOURCES} of {len(queues):,} with the longest queues")
+    return np.lexsort((-utilisations, -queues))[:_MOST_RESOURCES]
 
 
-def with_lines(
-    canvas: Canvas,
-    lines: Mapping[str, Mapping[str, Array]],
-    wait_unit: str | None,
-    panels: Sequence[str] = PANELS,
+def _lines(
+    rows: pl.DataFrame,
+    names: Sequence[str],
+    time: Time,
+    metrics: Sequence[str],
+    notes: Sequence[str],
+    *,
+    in_model_time: bool,
 ) -> Chart:
-    """Draw `time` and the `panels` of each resource. Without a unit, the waits are in seconds."""
-    longest = max(np.nan_to_num(each["mean_wait"]).max() for each in lines.values())
-    unit, seconds = unit_of(float(longest)) if wait_unit is None else (wait_unit, 1.0)
-    if longest:
-        name = next(name for name, own in lines.items() if (own["mean_wait"] == longest).any())
-        wait = f"{number_text(float(longest) / seconds)} {unit}"
-        canvas.finding = f"The wait in the queue of {shortened(name)} peaked at a mean of {wait}"
-    axes = {
-        "utilisation": (Axis("busy (%)", range=(0, 105)), 100),
-        "mean_queue": (Axis("in the queue", from_zero=True), 1),
-        "mean_wait": (Axis(f"wait ({unit})", from_zero=True), 1 / seconds),
-    }
-    labels = labels_of(lines)
-    for panel, figure in enumerate(panels):
-        axis, factor = axes[figure]
-        canvas.set_axes(panel, y=axis)
-        for (name, own), colour in zip(lines.items(), SERIES_COLOURS, strict=False):
-            values = factor * own[figure]
-            has_gaps = len(values) == 1 or np.isnan(values).any()  # a lone value draws no line
-            marker = Marker(size=3) if has_gaps else None
-            canvas.add(Line(labels[name], own["time"], values, colour, marker=marker, panel=panel))
-    return canvas.finish(has_joint_tooltip=True)
+    parts = {name: rows.filter(name=name) for name in names}
+    panels = []
+    for metric in metrics:
+        quantity, unit = _PANELS[metric]
+        curves = [Curve(name, own["time"], own[metric]) for name, own in parts.items()]
+        panels.append(Panel("", unit, curves, quantity=quantity, floor=1 if unit == SHARE else 0))
+    waits = {name: np.nan_to_num(floats(own["mean_wait"])).max() for name, own in parts.items()}
+    longest, finding = max(waits, key=waits.__getitem__), ""
+    if waits[longest]:
+        wait = model_time_text(waits[longest], in_model_time=in_model_time, unit="model units")
+        finding = f"The wait in the queue of {shortened(longest)} peaked at a mean of {wait}"
+    return lines(_TITLE, time, panels, finding=finding, notes=notes, in_model_time=in_model_time)

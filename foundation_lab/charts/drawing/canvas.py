@@ -17,6 +17,7 @@ from foundation_lab.charts.drawing.chart import (
     Panel,
 )
 from foundation_lab.charts.drawing.incidents import alerts_of, faults_of
+from foundation_lab.charts.drawing.labels import row_labels
 from foundation_lab.charts.drawing.marks import (
     Bars,
     Guide,
@@ -45,6 +46,9 @@ _SURROUNDINGS: Final = 170
 
 _WIDEST_GAP: Final = 0.2
 """The largest share of the height that may lie between two panels."""
+
+_LONGEST_HEADING: Final = 125
+"""The characters that fit above a panel."""
 
 _PLAIN_AXIS: Final = Axis()
 
@@ -98,8 +102,8 @@ class Canvas:
         horizontal = x if isinstance(x, Axis) else x.axis
         extents = _extents(len(headings), gap=min(_WIDEST_GAP, gap / self._height))
         self._panels = [
-            Panel(horizontal, y, shortened(heading, LONGEST_TITLE), upward=extent)
-            for heading, extent in zip(headings, extents, strict=True)
+            Panel(horizontal, y, heading, upward=extent)
+            for heading, extent in zip(row_labels(headings, _LONGEST_HEADING), extents, strict=True)
         ]
 
     def set_axes(self, panel: int, *, x: Axis | None = None, y: Axis | None = None) -> None:

@@ -181,7 +181,7 @@ class Chart:
 
     def __post_init__(self) -> None:
         """Drop the markup and the advice of sentences, since a picture shows neither."""
-        object.__setattr__(self, "finding", plain(statement_of(self.finding)))
+        object.__setattr__(self, "finding", plain(statement_of(self.finding)).removesuffix("."))
         object.__setattr__(self, "notes", tuple(map(plain, statements_of(self.notes))))
 
     def retitled(self, title: str | None) -> Chart:

@@ -13,10 +13,13 @@ from foundation_lab.charts.drawing.marks import Band, Bars, Intervals, Line, Mar
 from foundation_lab.charts.drawing.texts import LONGEST_NAME, LONGEST_TITLE, shortened
 from foundation_lab.charts.drawing.thinning import shape_of
 from foundation_lab.charts.palette import BLACK, SERIES_COLOURS, translucent
+from foundation_lab.charts.request_ids import tooltips_of
 from foundation_lab.charts.shapes.scale import finite, first, floats
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
+
+    import polars as pl
 
     from foundation_lab.charts.drawing.marks import Dash, Symbol
     from foundation_lab.charts.drawing.scales import Numbers
@@ -121,12 +124,13 @@ class Pen:
             else:
                 yield from _bands(line, middles, low, high)
         if curve.kind == "line":
-            yield replace(line, x=middles, marker=_markers(floats(line.y)))
+            texts = line.texts if curve.work is None else tooltips_of(curve.work)
+            yield replace(line, x=middles, marker=_markers(floats(line.y)), texts=texts)
         elif curve.kind == "steps":
             steps = Steps(**vars(line))
             yield steps if curve.ends is None else _held_to_their_ends(steps, ends)
         elif curve.kind == "points":
-            yield self._cloud(line)
+            yield self._cloud(line, curve.work)
         else:
             widths = ends - starts
             if widths.dtype.kind == "m":  # an axis of dates counts milliseconds
@@ -137,7 +141,7 @@ class Pen:
             fitted = Line(f"{line.name} (fitted)", middles, scale.at(curve.fitted), colour)
             yield replace(fitted, dash="dash", unit=line.unit, in_legend=False)
 
-    def _cloud(self, line: Line) -> Points:
+    def _cloud(self, line: Line, work: pl.DataFrame | None) -> Points:
         """Return single observations as dots. Of too many, a sample shows density and peaks."""
         x, y = np.asarray(line.x), floats(line.y)
         kept = np.arange(len(y))
@@ -148,8 +152,7 @@ class Pen:
                 self._notes.append(note)
         marker = Marker(3 if len(kept) > MAX_POINTS // 10 else 5)
         dots = Points(line.name, x[kept], y[kept], translucent(line.colour, 0.6), **_tooltip(line))
-        texts = [line.texts[place] for place in kept.tolist()] if len(line.texts) else ()
-        return replace(dots, marker=marker, texts=texts)
+        return replace(dots, marker=marker, texts=() if work is None else tooltips_of(work[kept]))
 
     def _over_parameter(self, curve: Curve, line: Line, scale: Scale, panel: Panel) -> CurveMark:
         dots = Points(line.name, line.x, line.y, line.colour, **_tooltip(line))
@@ -195,7 +198,7 @@ def _bands(line: Line, x: Numbers, low: Numbers, high: Numbers) -> Iterator[Band
         band = Band(
             "", x[start:end], low[start:end], high[start:end], translucent(line.colour, 0.2)
         )
-        yield replace(band, group=line.group or line.name, shows_values=False)
+        yield replace(band, group=line.group or line.name, in_legend=False, shows_values=False)
 
 
 def _held_to_their_ends(steps: Steps, ends: Numbers) -> Steps:

@@ -10,6 +10,8 @@ from foundation_lab.charts.palette import BLACK, GREY
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
+    import polars as pl
+
     from foundation_lab.charts.drawing.marks import Dash, Request
     from foundation_lab.charts.shapes.scale import Data
 
@@ -35,6 +37,7 @@ class Curve:
         width: The width of a line in pixels, if it must stand out.
         texts: A remark for the tooltip of each value.
         requests: The request behind each value, if there is one.
+        work: The rows behind the values. The tooltips then name their requests.
     """
 
     name: str
@@ -51,6 +54,7 @@ class Curve:
     width: float | None = None
     texts: Sequence[str] = ()
     requests: Sequence[Request | None] = ()
+    work: pl.DataFrame | None = None
 
 
 class Limit(NamedTuple):

@@ -117,12 +117,18 @@ def dots(
     >>> dots("Latency", ["web", "batch"], [p99]).panels[0].heading
     'p99 (ms)'
     """
-    canvas = Canvas(title, headings=[""] * len(columns), most_points=None)
-    canvas.finding = finding
-    canvas.notes += notes
-    names = numbered(row_labels(first(rows, most_rows, "rows", canvas.notes)))
+    remarks = list(notes)
+    names = numbered(row_labels(first(rows, most_rows, "rows", remarks)))
     write, across = Formatter(in_model_time=in_model_time), min(len(columns), COLUMNS)
     is_labelled = any(len(each.labels) for column in columns for each in column.dots)
+    # Labels and single runs lie between the rows, which an axis of names has no place for.
+    is_named = not is_labelled and not any(one.are_runs for each in columns for one in each.dots)
+    y = Axis(scale="category", categories=names)
+    if not is_named:
+        y = Axis(ticks=range(len(names)), tick_labels=names)
+    y = replace(y, range=(len(names) - 0.4, -0.4), is_fixed=True)
+    canvas = Canvas(title, y=y, headings=[""] * len(columns), most_points=None)
+    canvas.finding, canvas.notes = finding, remarks
     headings, axes = [], []
     for panel, column in enumerate(columns):
         values = [each.values for each in column.dots]
@@ -134,7 +140,8 @@ def dots(
             marks = _without_zeros(marks, names, canvas.notes)
         for mark in marks:
             if len(mark.x):
-                canvas.add(replace(mark, panel=panel))
+                places = [names[row] for row in mark.y] if is_named else mark.y
+                canvas.add(replace(mark, y=places, panel=panel))
         if column.baseline is not None:
             at = column.baseline * scale.factor
             canvas.annotate(vertical_rule(at, translucent(GREY, 0.5), panel=panel))
@@ -144,7 +151,7 @@ def dots(
         headings.append("\n".join(textwrap.fill(t, _HEADING_CHARACTERS // across) for t in texts))
         axes.append(axis)
     row_height = _LABELLED_ROW_PIXELS if is_labelled else _ROW_PIXELS
-    return _side_by_side(canvas, names, headings, axes, row_height * len(names))
+    return _side_by_side(canvas, y, headings, axes, row_height * len(names))
 
 
 def _points(given: Dots, names: Sequence[str], unit: str, scale: Scale, write: Formatter) -> Points:
@@ -208,16 +215,13 @@ def _without_zeros(marks: Sequence[Points], names: Sequence[str], notes: list[st
 
 
 def _side_by_side(
-    canvas: Canvas, names: Sequence[str], headings: Sequence[str], axes: Sequence[Axis], pixels: int
+    canvas: Canvas, rows: Axis, headings: Sequence[str], axes: Sequence[Axis], pixels: int
 ) -> Chart:
     """Arrange panels that are `pixels` high in lines of up to `COLUMNS`."""
     across = min(len(axes), COLUMNS)
     above = round(max(map(text_height, headings))) + _AXIS_PIXELS
     height = math.ceil(len(axes) / across) * (pixels + above) - above
     width = (1 - _GAP * (across - 1)) / across
-    rows = Axis(
-        range=(len(names) - 0.4, -0.4), ticks=range(len(names)), tick_labels=names, is_fixed=True
-    )
     panels = []
     for number, (heading, axis) in enumerate(zip(headings, axes, strict=True)):
         line, place = divmod(number, across)

@@ -1,4 +1,4 @@
-"""States over time, as bars in a row for each subject."""
+"""States and events over time, in a row for each subject."""
 
 from __future__ import annotations
 
@@ -9,13 +9,15 @@ import polars as pl
 from foundation_lab.charts.drawing.canvas import Canvas
 from foundation_lab.charts.drawing.chart import Axis
 from foundation_lab.charts.drawing.labels import row_labels
-from foundation_lab.charts.drawing.marks import Bars
-from foundation_lab.charts.drawing.texts import LONGEST_ROW_NAME, span_text
+from foundation_lab.charts.drawing.marks import Bars, Marker, Points
+from foundation_lab.charts.drawing.texts import LONGEST_ROW_NAME, shortened, span_text
+from foundation_lab.charts.shapes.time import positions
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
     from foundation_lab.charts.drawing.chart import Chart
+    from foundation_lab.charts.shapes.scale import Data
     from foundation_lab.charts.shapes.time import Time
 
 MOST_LANES: Final = 30
@@ -78,3 +80,22 @@ def lanes(
         )
         canvas.add(bars)
     return canvas.finish(incidents=incidents)
+
+
+def moments(
+    title: str,
+    time: Time,
+    times: Data,
+    names: Sequence[str],
+    texts: Sequence[str],
+    *,
+    notes: Sequence[str] = (),
+) -> Chart:
+    """Return a dot at each time, in the lane of its name and with its text as the tooltip."""
+    labels = row_labels(names)
+    rows = Axis(scale="category", categories=list(dict.fromkeys(labels)), is_reversed=True)
+    canvas = Canvas(title, time, rows, panel_height=_LANE_HEIGHT * (len(rows.categories) + 1))
+    canvas.notes += notes
+    tooltips = list(map(shortened, texts))
+    canvas.add(Points("", positions(time, times), labels, marker=Marker(9), texts=tooltips))
+    return canvas.finish()

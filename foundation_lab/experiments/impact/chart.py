@@ -9,14 +9,15 @@ from typing import TYPE_CHECKING, Final, Literal, NamedTuple, TypeAlias
 
 import numpy as np
 
-from foundation_lab.analytics.plots.windows import grid_of, marker_sizes, notes_on_bounds
-from foundation_lab.charts.drawing.canvas import Canvas, empty_chart
-from foundation_lab.charts.drawing.chart import Axis
-from foundation_lab.charts.drawing.marks import Line, Marker
+from foundation_lab.analytics.plots.windows import grid_of, notes_on_bounds
+from foundation_lab.charts.drawing.canvas import empty_chart
 from foundation_lab.charts.drawing.texts import LONGEST_TITLE, shortened, stream_words
 from foundation_lab.charts.drawing.timeline import Timeline
 from foundation_lab.charts.palette import BLACK, GREEN, ORANGE, PINK, RED, SKY
-from foundation_lab.units.formatting import duration_text, unit_of, window_for
+from foundation_lab.charts.shapes.curves import Curve, Panel
+from foundation_lab.charts.shapes.lines import MOST_PANELS, lines
+from foundation_lab.units.formatting import duration_text, window_for
+from foundation_lab.units.values import NUMBER, PER_SECOND, SECONDS
 
 if TYPE_CHECKING:
     from foundation_lab.analytics.fault_effects.episodes import Effect
@@ -37,15 +38,13 @@ _FIGURES: Final[dict[str, _Figure]] = {
 }
 """The metric that shows each measure of harm, the gravest first."""
 
-_HEADINGS: Final[dict[_Figure, str]] = {
-    "failed": "failed per second",
-    "in_flight": "begun and not ended",
-    "mean": "mean latency excluding failures",
-    "started": "begun per second",
+_HEADINGS: Final[dict[_Figure, tuple[str, str]]] = {
+    "failed": ("failed", PER_SECOND),
+    "in_flight": ("begun and not ended", NUMBER),
+    "mean": ("mean latency excluding failures", SECONDS),
+    "started": ("begun", PER_SECOND),
 }
-
-_MOST_PANELS: Final = 8
-"""More panels do not fit on a screen."""
+"""The name and the unit of each metric."""
 
 _COLOURS_OF_FAULTS: Final = (ORANGE, GREEN, PINK, RED)
 """One colour for each repeat without a single fault. More lines would hide each other."""
@@ -79,30 +78,19 @@ def impact_chart(impact: Impact) -> Chart:
         max(len(stream.pair.whole.after), len(stream.pair.whole.before)) for stream, _ in panels
     ]
     width = window_for(median_high(sizes), timeline.span)
-    canvas = Canvas(
-        title,
-        timeline,
-        Axis(from_zero=True),
-        headings=[""] * len(panels),
-        panel_height=190 if len(panels) <= 2 else 125,
-    )
-    canvas.finding = impact.headline.removesuffix(".")
-    canvas.notes.append(f"in windows of {duration_text(width)}")
+    notes = [f"in windows of {duration_text(width)}"]
     if left_out := [panel for panel in every if not any(panel is shown for shown in panels)]:
-        canvas.notes.append(f"not drawn: {', '.join(map(_heading, left_out))}")
+        notes.append(f"not drawn: {', '.join(map(_heading, left_out))}")
     if (shared := len(_acting_together(impact))) > len(_COLOURS_OF_FAULTS):
-        canvas.notes.append(f"single faults: the first {len(_COLOURS_OF_FAULTS)} of {shared:,}")
+        notes.append(f"single faults: the first {len(_COLOURS_OF_FAULTS)} of {shared:,}")
     grid = grid_of(timeline, width)
-    work = [_work(impact, panel) for panel in panels]
-    measured = [grid.measure(own, panel.figure) for own, panel in zip(work, panels, strict=True)]
-    canvas.notes += notes_on_bounds(measured)
-    for place, panel in enumerate(panels):
-        lines = _lines(measured[place], panel.figure, grid, timeline)
-        unit = f" ({lines[0].unit})" if lines[0].unit else ""
-        canvas.set_heading(place, _heading(panel) + unit)
-        for line in lines:
-            canvas.add(replace(line, panel=place))
-    return canvas.finish(has_joint_tooltip=True).dated_by("start")
+    measured = [grid.measure(_work(impact, panel), panel.figure) for panel in panels]
+    drawn = [
+        Panel(_heading(panel), _HEADINGS[panel.figure][1], _curves(figures, panel.figure, grid))
+        for panel, figures in zip(panels, measured, strict=True)
+    ]
+    notes += notes_on_bounds(measured)
+    return lines(title, timeline, drawn, finding=impact.headline, notes=notes, dated_by="start")
 
 
 def _panels(impact: Impact) -> list[_Panel]:
@@ -129,11 +117,12 @@ def _those_that_fit(panels: list[_Panel]) -> list[_Panel]:
     """Return the panels in their order; no stream gets a second one before each has its first."""
     names = [(stream.pair.kind.name, stream.group) for stream, _ in panels]
     by_turn = sorted(range(len(panels)), key=lambda place: names[:place].count(names[place]))
-    return [panels[place] for place in sorted(by_turn[:_MOST_PANELS])]
+    return [panels[place] for place in sorted(by_turn[:MOST_PANELS])]
 
 
 def _heading(panel: _Panel) -> str:
-    return f"{stream_words(panel.stream.pair.kind, panel.stream.group)}: {_HEADINGS[panel.figure]}"
+    metric, _ = _HEADINGS[panel.figure]
+    return f"{stream_words(panel.stream.pair.kind, panel.stream.group)}: {metric}"
 
 
 def _acting_together(impact: Impact) -> dict[str, dict[str, Items]]:
@@ -163,38 +152,26 @@ def _work(impact: Impact, panel: _Panel) -> dict[tuple[str, str], Items]:
     return work
 
 
-def _lines(figures: Figures, metric: _Figure, grid: Grid, timeline: Timeline) -> list[Line]:
-    """Return the lines of a panel, from the back to the front."""
-    curves = grid.by_stream(figures.drawn(metric))
+def _curves(figures: Figures, metric: _Figure, grid: Grid) -> list[Curve]:
+    """Return the curves of a panel, from the back to the front."""
+    rows = grid.by_stream(figures.drawn(metric))
     if metric in {"failed", "started"}:
-        curves = curves / grid.lengths
+        rows = rows / grid.lengths
     usual, run, *singles = (
-        Line(name, timeline.at(grid.middles), values, colour)
-        for ((name, colour),), values in zip(figures.keys[:: len(grid)], curves, strict=True)
+        Curve(name, grid.middles, values, colour=colour, width=1.5)
+        for ((name, colour),), values in zip(figures.keys[:: len(grid)], rows, strict=True)
     )
-    lines = [replace(usual, width=_WIDE), run]
+    curves = [replace(usual, width=_WIDE), run]
     for single in singles:
-        lines += _where_visible(replace(single, dash="dash"), lines[1:])
-
-    symbol, size = "", 1.0
-    if metric == "mean":
-        symbol, size = unit_of(max(np.nan_to_num(one.y).max() for one in lines))
-    return [
-        replace(
-            one,
-            y=np.divide(one.y, size),
-            unit=symbol,
-            marker=Marker(marker_sizes(np.asarray(one.y))),
-        )
-        for one in lines
-    ]
+        curves += _where_visible(replace(single, dash="dash"), curves[1:])
+    return curves
 
 
-def _where_visible(line: Line, others: list[Line]) -> list[Line]:
-    """Return the stretches in which a line differs from all others; no line if there are none."""
-    near = _APART * max(np.nan_to_num(one.y).max() for one in [line, *others])
-    covered = [np.isclose(line.y, other.y, atol=near, equal_nan=True) for other in others]
+def _where_visible(curve: Curve, others: list[Curve]) -> list[Curve]:
+    """Return the stretches in which a curve differs from all others; nothing if there are none."""
+    near = _APART * max(np.nan_to_num(one.y).max() for one in [curve, *others])
+    covered = [np.isclose(curve.y, other.y, atol=near, equal_nan=True) for other in others]
     differs = ~np.any(covered, axis=0)
     beside = np.pad(differs, 1)
     is_drawn = differs | beside[:-2] | beside[2:]  # a stretch begins and ends on another line
-    return [replace(line, y=np.where(is_drawn, line.y, np.nan))] if differs.any() else []
+    return [replace(curve, y=np.where(is_drawn, curve.y, np.nan))] if differs.any() else []

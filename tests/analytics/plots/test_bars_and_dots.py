@@ -6,7 +6,7 @@ import pytest
 
 from foundation_lab.analytics.display import About
 from foundation_lab.analytics.plots import tables as usage_plots
-from foundation_lab.analytics.plots.parts import has_fixed_interval
+from foundation_lab.analytics.plots.columns import has_fixed_interval
 
 
 @pytest.mark.parametrize(
@@ -23,12 +23,6 @@ from foundation_lab.analytics.plots.parts import has_fixed_interval
 )
 def test_samples_have_a_fixed_interval_if_three_quarters_of_the_steps_are_alike(steps, expected):
     assert has_fixed_interval(np.cumsum([0, *steps])) == expected
-
-
-def test_bars_of_neighbouring_windows_leave_a_gap():
-    rows = pl.DataFrame({"sent": np.arange(1000) / 100, "outcome": "handled"})
-    bars = usage_plots.messages(rows, About("messages", "Messages", "")).marks[0]
-    assert bars.width == pytest.approx(0.9 * (bars.places[1] - bars.places[0]))
 
 
 def test_panel_grows_with_its_rows_of_bars():

@@ -75,7 +75,7 @@ def test_sides_with_one_clock_lie_over_each_other():
     [
         ("latency", False, "median (ms)", 100),
         ("latency", True, "median (model units)", 0.1),
-        ("rate", False, "requests (1/s)", 0.1),
+        ("rate", False, "requests (per second)", 0.1),
         ("rate", True, "requests (per model unit)", 0.1),
         ("errors", True, "failed (%)", 10),
     ],
@@ -107,9 +107,9 @@ def test_faults_of_both_runs_are_bands(before, after):
     assert ("the runs have different faults" in drawn.notes) == (before != after)
 
 
-def test_a_panel_of_the_success_rate_is_titled_with_its_own_values():
+def test_the_metric_of_the_headline_has_the_first_panel():
     drawn = changes(lab.compare(with_outages(), with_outages(10, 25)))
     ((place, panel),) = (each for each in enumerate(drawn.panels) if "rate" in each[1].heading)
     before = next(line for line in drawn.marks if (line.name, line.panel) == ("before", place))
-    assert "success rate fell from 100" in panel.heading
-    assert set(before.y) == {100}
+    assert (place, panel.heading in drawn.finding, panel.y.title) == (0, True, "error rate (%)")
+    assert set(before.y) == {0}

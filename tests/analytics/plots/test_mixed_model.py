@@ -76,7 +76,6 @@ def test_run_has_a_panel_for_each_stream():
         "contract_net tenders",
         "dispatch_jobs messages",
     ]
-    assert "requests of menus" in {trace.name for trace in lab.plot(run).data}  # as released
     orders, drawn = run.requests.filter(client="orders"), Picture(chart)
     failed, longest = orders.filter(outcome="error"), run.work("messages")["duration"].max()
     assert_near([time for time, _ in drawn.markers("failed", 1)], failed["time"], within=0.1)
@@ -129,7 +128,7 @@ def test_percentiles_are_sorted_on_a_scale_that_a_zero_does_not_spoil():
     assert [points.colour for points in chart.marks] == [SKY, BLUE, BLACK]
     assert list(chart.marks[-1].x[:-1]) == ranked["p99"][:-1].to_list()
     assert panel.x.range[0] < 0.9 * np.nanmin(chart.marks[0].x)
-    assert "percentiles of 0 are not drawn: dispatch_jobs" in chart.notes
+    assert "values of 0 are not drawn: dispatch_jobs" in chart.notes
 
 
 def test_latency_has_a_panel_for_each_client():

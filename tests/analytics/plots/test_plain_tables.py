@@ -3,6 +3,7 @@
 import polars as pl
 import pytest
 
+from foundation_lab import lab
 from foundation_lab.analytics.display import About, described
 from foundation_lab.charts.drawing.marks import Bars
 from foundation_lab.reporting.plotting import plot
@@ -65,5 +66,12 @@ def test_result_with_times_is_not_drawn_as_bars():
 
 
 def test_result_with_several_rows_for_a_group_is_not_drawn_as_one_bar():
-    with pytest.raises(ValueError, match="'time' is not a column"):
+    with pytest.raises(ValueError, match="no 'time' column"):
         plot(as_result(CALLS.select("service", fast=1.0), "service"))
+
+
+def test_frame_of_an_analysis_is_refused_with_the_call_that_works():
+    result = lab.percentiles(CALLS)
+    with pytest.raises(ValueError, match=r"lab\.plot\(result\)"):
+        plot(result.frame)
+    assert plot(result).marks

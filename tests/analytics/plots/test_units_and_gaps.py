@@ -5,7 +5,6 @@ import polars as pl
 import pytest
 
 from foundation_lab import alerting, analytics, lab
-from foundation_lab.charts.drawing.marks import Points
 from foundation_lab.reporting import summarise
 from foundation_lab.reporting.plotting import plot
 from tests.analytics import kinds
@@ -68,10 +67,9 @@ def test_heat_map_of_a_long_time_joins_its_windows():
 
 
 def test_pause_breaks_a_line_and_a_lone_value_gets_a_marker():
-    line, dot = plot(pl.DataFrame({"time": [*range(10), 12, *range(20, 30)], "cpu": 1.0})).marks
+    (line,) = plot(pl.DataFrame({"time": [*range(10), 12, *range(20, 30)], "cpu": 1.0})).marks
     assert [len(part) for part in np.split(line.y, np.flatnonzero(np.isnan(line.y)))] == [10, 2, 11]
-    assert isinstance(dot, Points)
-    assert list(dot.x) == [12]
+    assert line.marker is not None
 
 
 def test_random_arrivals_break_a_line_only_at_an_outage():
@@ -100,7 +98,7 @@ def test_bars_of_tables_have_their_values():
     activity = analytics.agent_activity(kinds.agents())
     for table, name, values in (
         (usage, "utilisation", 100 * usage["utilisation"]),
-        (usage, "p95 of the waits", usage["p95_wait"]),
+        (usage, "p95 wait", usage["p95_wait"]),
         (pools, "the call that they waited for most", 100 * pools["waiting"]),
         (activity, "dropped on the way to it", activity["dropped"]),
     ):

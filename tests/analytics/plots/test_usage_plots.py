@@ -10,7 +10,7 @@ USAGE = {"resource": "db", "utilisation": 0.5, "mean_queue": 3, "mean_wait": 0.2
 
 
 @pytest.mark.parametrize(
-    ("kind", "unit", "wait"), [("backend", "ms", 250), ("resource", "units of model time", 0.25)]
+    ("kind", "unit", "wait"), [("backend", "ms", 250), ("resource", "model units", 0.25)]
 )
 def test_only_the_waits_of_services_are_converted(kind, unit, wait):
     chart = resource_usage(pl.DataFrame(USAGE | {"kind": kind}), About())

@@ -46,7 +46,7 @@ def test_period_is_shaded_only_in_the_panels_of_its_stream():
 
 def test_both_sides_of_a_change_have_a_band():
     before, after = marks(plot(analysed("compare")), Band)
-    assert min(after.high) < min(before.low) == 100  # the success rate
+    assert max(after.low) > max(before.high) == 0  # the error rate
 
 
 def test_answers_are_sections_of_a_report(tmp_path):

@@ -49,7 +49,7 @@ def test_the_six_longest_queues_are_drawn_in_three_panels(draw):
 def test_used_resources_are_drawn_at_the_middles_of_the_windows():
     busy, _, wait = utilisation(backends(0, 1), window=0.5).marks
     assert list(busy.x) == [0.25, 0.75]
-    assert (busy.marker is None, wait.marker is None) == (True, False)
+    assert wait.marker is not None  # a lone value draws no line
     assert not utilisation(backends(0)).marks
 
 
