@@ -67,7 +67,7 @@ check-analysis: manual  ## the same for an analysis: make check-analysis NAME=pe
 	    tests/analytics/analyses/$(PART) tests/test_docs.py tests/test_public_names.py
 
 check-protocol: schema manual  ## the same for a protocol: make check-protocol NAME=auction
-	$(call PART_PYTEST,agents) $(SIMULATED_PART_TESTS) tests/reporting/agent_sections/test_total_failure.py
+	$(call PART_PYTEST,agents) $(SIMULATED_PART_TESTS) tests/reporting/findings/test_failed_sessions.py
 
 static: format-check lint types pyright contracts sleeps  ## the checks that run no code
 

@@ -12,9 +12,10 @@ from collections.abc import Iterator
 from itertools import count
 from typing import Any, NamedTuple
 
-from foundation_lab import lab, reporting
+from foundation_lab import lab
 from foundation_lab.reporting.findings.evidence import Evidence
-from foundation_lab.reporting.findings.opening import Answer, answer
+from foundation_lab.reporting.findings.opening import answer
+from foundation_lab.reporting.findings.wording import Answer
 from foundation_lab.scenario.model import Scenario
 
 Keys = dict[str, Any]
@@ -178,7 +179,7 @@ def answer_of(system: System, seed: int, faults: list[Keys]) -> Answer:
     defaults = {"name": "trial", "description": "Is there trouble?", "horizon": 300}
     keys = defaults | system.scenario | {"seed": seed, "faults": faults}
     run = lab.run(Scenario.model_validate_json(json.dumps(keys)), progress=False)
-    return answer(Evidence(run), reporting.summarise(run))
+    return answer(Evidence(run))
 
 
 def trials(first: int, rounds: int) -> Iterator[tuple[str, list[Keys], int]]:
@@ -197,7 +198,7 @@ def main(first: int = 0, rounds: int = 1) -> None:
         said = answer_of(SYSTEMS[name], seed, faults)
         (with_faults if faults else healthy).append(said.is_trouble)
         if said.is_trouble != bool(faults):
-            print(f"{name}, seed {seed}: {said.text}")
+            print(f"{name}, seed {seed}: {said.card.headline}")
     print(f"runs with a fault: trouble in {sum(with_faults)} of {len(with_faults)}")
     print(f"healthy runs: trouble in {sum(healthy)} of {len(healthy)}")
 

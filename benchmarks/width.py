@@ -9,6 +9,7 @@ import statistics
 import sys
 import warnings
 from collections.abc import Callable, Generator
+from tempfile import TemporaryDirectory
 from typing import Any
 
 from timing import timed
@@ -24,12 +25,17 @@ from foundation_lab import (
     lab,
     poisson,
 )
-from foundation_lab.reporting.report import render
+
+
+def report(run: Recording) -> None:
+    with TemporaryDirectory() as folder:
+        lab.report(run, f"{folder}/report.html")
+
 
 FEW, MANY = 10, 1_000
 STEPS: dict[str, Callable[[Recording], object]] = {
     "cell": Recording._repr_html_,
-    "report": render,
+    "report": report,
     "investigate": lab.investigate,
     "correlations": lab.correlations,
 }

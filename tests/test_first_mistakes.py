@@ -44,7 +44,7 @@ def test_the_answer_names_a_forgotten_yield_from(order):
     with pytest.warns(ModelDefect) if order is forgetful else nullcontext():
         run = lab.run(shop(order), until=5)
     found = answer(Evidence(run))
-    assert ("'yield from'" in found.sentence) == (order is forgetful)
+    assert ("'yield from'" in found.card.headline) == (order is forgetful)
 
 
 @pytest.mark.parametrize(

@@ -34,13 +34,14 @@ if TYPE_CHECKING:
     from foundation_lab.documents.layout import TextTable
 
 _LABELS: Final = {Role.CAUTION: "⚠ ", Role.ADVISORY: "Note: "}
-_CLASSES: Final = {Role.HEADLINE: "headline", Role.FOOTER: "soft"}
+_CLASSES: Final = {Role.HEADLINE: "headline", Role.CAUTION: "caution", Role.FOOTER: "soft"}
 
 _SOFT: Final = "opacity:0.75;font-size:90%"
 _CELL: Final = "padding:.5em;text-align:"  # Jupyter's padding; front ends such as marimo add none
 _BAR: Final = "padding:2px 10px;margin:8px 0;border-left:4px solid "
 _STYLES: Final = {
     "text": "max-width:60em",
+    "caution": "max-width:60em",
     "headline": "max-width:60em;font-weight:600",
     "soft": _SOFT,
     "title": "font-weight:600",

@@ -14,7 +14,6 @@ from foundation_lab.analytics.named_series.counters import levels
 from foundation_lab.investigation.chart import investigation
 from foundation_lab.investigation.clues import Clue, is_conclusive, scores
 from foundation_lab.lab import investigate
-from foundation_lab.reporting import summarise
 from foundation_lab.reporting.findings.evidence import Evidence
 from foundation_lab.reporting.findings.opening import answer, reasons
 
@@ -196,7 +195,7 @@ def test_errors_of_a_caller_count_half_and_equal_clues_are_not_conclusive():
 def test_report_and_chart_show_the_clues(tmp_path):
     path = metrics(tmp_path, "cpu_percent", {"cart": (450, 98)})
     recording = formats.read(log(tmp_path, failing), path)
-    evidence, _summary = Evidence(recording), summarise(recording)
+    evidence = Evidence(recording)
     assert answer(evidence).card.headline.endswith("changed; the evidence points mostly to cart.")
     said = dict(reasons(evidence))
     assert said["Evidence"].startswith("cpu_percent of cart was 98")

@@ -11,10 +11,8 @@ from foundation_lab import formats, lab
 from foundation_lab.investigation import survey
 from foundation_lab.learning import model
 from foundation_lab.recording.recording import Recording
-from foundation_lab.reporting import report
-from foundation_lab.reporting.documents import run_parts
 from foundation_lab.reporting.findings import evidence
-from tests.reporting.pages import read_table
+from tests.reporting.pages import read_table, render
 
 TRACES, PER_SECOND = 12_000, 2
 INCIDENT = (4_000, 4_200)
@@ -78,7 +76,7 @@ def test_a_healthy_recording_has_no_period():
 
 
 def test_the_report_names_the_cause_and_counts_all_requests():
-    page = report.render(shop(INCIDENT))
+    page = render(shop(INCIDENT))
     assert "points mostly to db" in page
     summary = json.loads(re.findall(r"<script[^>]*>(\{.*?\})</script>", page, re.DOTALL)[-1])
     assert summary["run"]["events"] == 2 * TRACES
@@ -100,13 +98,13 @@ def test_the_report_loads_neither_times_nor_errors_of_all_inner_calls(monkeypatc
     inner = calls.with_columns(pl.col("start") + 0.05, service=pl.lit("db"), duration=0.1)
     recording = formats.read_calls(pl.concat([outer, inner]), start="start", unit="s")
     monkeypatch.setattr(Recording, "frame", spy)
-    assert "HTTP 500" in report.render(recording)
+    assert "HTTP 500" in render(recording)
     assert loaded == {"duration", "outcome"}
 
 
 def test_a_report_whose_requests_do_not_fit_is_that_of_a_sample(monkeypatch):
-    monkeypatch.setattr(run_parts, "free_bytes", lambda: 4e6)
-    page = report.render(shop(INCIDENT))
+    monkeypatch.setattr(evidence, "free_bytes", lambda: 4e6)
+    page = render(shop(INCIDENT))
     assert "This is a sample of 1 trace in 9." in page
     count = int(read_table(page, "overview")[0]["count"].replace(",", ""))
     assert count == pytest.approx(TRACES / 9, rel=0.2)

@@ -2,17 +2,14 @@
 
 import gc
 import pickle
-import sys
 import weakref
 from datetime import datetime
 from zoneinfo import ZoneInfo
 
-import jinja2
 import msgspec
 import numpy as np
 import polars as pl
 import pytest
-from foundation_lab.reporting.template_cache import template_cache
 
 from foundation_lab import (
     Backend,
@@ -176,13 +173,3 @@ def test_a_pickled_comparison_contains_no_running_totals(run):
     stored = pickle.dumps(pair)
     assert len(stored) == size
     assert pickle.loads(stored).of_group("web").overall("wait") == expected
-
-
-def test_the_template_is_compiled_once_even_if_no_bytecode_can_be_written(
-    run, monkeypatch, tmp_path
-):
-    monkeypatch.setattr(sys, "dont_write_bytecode", True)
-    monkeypatch.setattr(template_cache(), "directory", str(tmp_path))
-    page = render(run)
-    monkeypatch.delattr(jinja2.Environment, "compile")
-    assert render(run) == page

@@ -1,7 +1,6 @@
 """Reads a page as a browser does, and has a text that must never become markup."""
 
 import html.parser
-import json
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
@@ -10,6 +9,7 @@ from markdown_it import MarkdownIt
 from python_calamine import CalamineWorkbook
 
 from foundation_lab import lab
+from foundation_lab.documents import text
 
 ATTACK = "<script>alert(1)</script></script>\"'<!--&<img src=x onerror=alert(2)>"
 
@@ -17,12 +17,12 @@ ATTACK = "<script>alert(1)</script></script>\"'<!--&<img src=x onerror=alert(2)>
 class Page(html.parser.HTMLParser):
     """The elements, scripts and text of a page, as parsed by a browser."""
 
-    def __init__(self, text: str) -> None:
+    def __init__(self, source: str) -> None:
         super().__init__()
         self.elements: list[tuple[str, dict[str, str | None]]] = []
         self.scripts: list[str] = []
         self.text = ""
-        self.feed(text)
+        self.feed(source)
         self.close()
 
     def handle_starttag(self, tag: str, attrs: list[tuple[str, str | None]]) -> None:
@@ -36,15 +36,15 @@ class Page(html.parser.HTMLParser):
         elif self.cdata_elem != "style":
             self.text += data
 
-    def data(self, identity: str) -> object:
-        places = [a.get("id") for tag, a in self.elements if tag == "script"]
-        return json.loads(self.scripts[places.index(identity)])
-
 
 def render(run, ending="html", **options):
     """Return the text of a report."""
     with TemporaryDirectory() as folder:
         return lab.report(run, Path(folder, f"report.{ending}"), **options).read_text("utf-8")
+
+
+def printed(card):
+    return text.render(card.blocks())
 
 
 def rendered(markdown):

@@ -13,9 +13,9 @@ from foundation_lab.charts.drawing.marks import Bars, Points
 from foundation_lab.charts.plotly.figure import figure_of
 from foundation_lab.charts.plotly.theme import notebook_style
 from foundation_lab.reporting import charts, views, write_report
+from tests.analytics.overview.models import depot_run, tenants
 from tests.reporting.chromium import CHROMIUM, FLAGS, FLAWS, NEEDS_CHROMIUM
 from tests.reporting.drawn import assert_near, scale_of
-from tests.analytics.overview.models import depot_run, tenants
 from tests.reporting.pages import ATTACK
 from tests.reporting.views.recordings import burst
 from tests.reporting.worlds import imported_incident, incident, thirty_services

@@ -16,7 +16,8 @@ from foundation_lab import (
     inject,
     lab,
 )
-from foundation_lab.reporting import notebook_html, summarise
+from foundation_lab.reporting import summarise
+from foundation_lab.reporting.run_report import cell
 from tests.food_delivery import food_delivery
 
 PAYMENTS_FAIL, CY_IS_DOWN = (30, 50), (70, 100)
@@ -139,7 +140,7 @@ def test_frames_show_their_units():
 
 def test_no_table_hides_a_single_row():
     page = food_delivery()._repr_html_().partition("<details>")[0]
-    assert (page.count(">api-"), "more in the report" in page) == (6, False)
+    assert (page.count(">api-"), "rows" in page) == (6, False)
 
 
 def test_plot_of_a_table_draws_the_chosen_figure():
@@ -153,12 +154,12 @@ def test_plot_of_a_table_draws_the_chosen_figure():
 
 def test_huge_run_shows_its_totals_and_says_where_the_rest_is(monkeypatch):
     run = lab.run("shop", until=2)
-    monkeypatch.setattr(notebook_html, "MOST_EVENTS", len(run) - 1)
-    monkeypatch.delattr(notebook_html, "answer_below_verdicts")
+    monkeypatch.setattr(cell, "MOST_EVENTS", len(run) - 1)
+    monkeypatch.delattr(cell, "blocks_of")
 
     page = run._repr_html_()
 
-    assert ">succeeded<" in page
+    assert ">success<" in page
     assert "<code>lab.report(run, path)</code> to see it" in page
 
 
@@ -179,7 +180,7 @@ def test_backlog_counts_a_redelivered_message_once():
 
 def test_cell_does_not_repeat_a_long_scenario(monkeypatch):
     run = lab.run("breaker_flapping", until=70)
-    monkeypatch.setattr(notebook_html, "MOST_REPEATED_EVENTS", len(run) - 1)
+    monkeypatch.setattr(cell, "MOST_REPEATED_EVENTS", len(run) - 1)
     assert "no rerun" in run._repr_html_()
 
 

@@ -6,12 +6,12 @@ import re
 import zipfile
 
 import pytest
-from foundation_lab.reporting.documents.run_parts import unquoted
 
 from foundation_lab import formats, lab
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.texts.redaction import is_label, shown_error, shown_operation
 from foundation_lab.reporting import charts, export, views, write_report
+from foundation_lab.reporting.run_report.source import unquoted
 
 START = 1_767_225_600
 MARK = "qqz"
@@ -191,7 +191,7 @@ def test_report_hides_a_malformed_entry_of_loki(tmp_path, entry):
     ],
 )
 def test_quotations_are_hidden_whatever_the_wording_around_them(reason):
-    assert unquoted([reason.format(repr("ann's qqzwords"))]) == [reason.format("***")]
+    assert unquoted(reason.format(repr("ann's qqzwords"))) == reason.format("***")
 
 
 def test_labels_of_metrics_are_numbered_unless_they_are_known_or_kept(tmp_path):

@@ -50,7 +50,7 @@ CLINIC = {"porter": [(0, 500)], "nurse": [(0, 30), (0, 30)]}
 def test_bottleneck_is_the_longest_queue_and_not_the_busiest_resource():
     recording = recorded(CLINIC)
     found = answer_of(recording)
-    assert (found.sentence, found.is_trouble) == (
+    assert (found.card.headline, found.is_trouble) == (
         (
             "The bottleneck is nurse (capacity 1, 50 % busy): requests waited 15 time units on "
             "average (p95 28.5); waits attributed to it make up 14.3 % of the time "
@@ -75,12 +75,12 @@ def test_bottleneck_is_the_longest_queue_and_not_the_busiest_resource():
 )
 def test_answer_says_what_the_figures_support(model, text, is_trouble):
     found = answer_of(recorded(**model))
-    assert re.search(text, found.sentence)
+    assert re.search(text, found.card.headline)
     assert found.is_trouble == is_trouble
 
 
 def test_part_of_a_run_has_its_own_bottleneck():
-    sentence = answer_of(recorded(CLINIC).between(10, 50)).sentence
+    sentence = answer_of(recorded(CLINIC).between(10, 50)).card.headline
     assert "(capacity 1, 100 % busy): no new request arrived" in sentence
 
 
@@ -215,7 +215,7 @@ def test_store_is_described_in_its_role(build, sentence, role, shown):
     recording = stores.recorded(build, role=role)
     summary = summarise(recording)
     found = answer_of(recording)
-    assert (found.sentence, found.is_trouble) == (sentence, build is stores.overloaded)
+    assert (found.card.headline, found.is_trouble) == (sentence, build is stores.overloaded)
     assert any(shown in label.text for label in resources_of(recording).guides)
     assert "Stores of the model" in [table.title for table in tables(summary)]
 

@@ -10,8 +10,10 @@ from foundation_lab.analytics.run_tables import catalogue, incidents
 from foundation_lab.analytics.run_tables.services.kinds import SERVICE_KINDS
 from foundation_lab.documents.blocks import Paragraph, Role, Section
 from foundation_lab.experiments.impact.table import fault_sheet
-from foundation_lab.measures.metrics import KEY_PERCENTILES, METRICS
+from foundation_lab.measures.metrics import KEY_PERCENTILES, LATENCY_COLUMNS, METRICS
 from foundation_lab.prose import code
+from foundation_lab.reporting.run_report.request import Medium
+from foundation_lab.telemetry.event import event_text
 from foundation_lab.units.values import Formatter
 
 if TYPE_CHECKING:
@@ -36,11 +38,14 @@ _PERCENTILES: Final = {METRICS[name].label for name in KEY_PERCENTILES}
 
 _OF_RESOURCES: Final = {"utilisation", "mean queue", "mean wait"}
 _IN_OVERVIEW: Final = {
-    "clients": {"success", "throughput", *_PERCENTILES},
+    "clients": {"success", "throughput", *(METRICS[name].label for name in LATENCY_COLUMNS)},
     "usage": _OF_RESOURCES,
     "model_resources": _OF_RESOURCES,
 }
 """The columns whose figures the overview has too."""
+
+_TOTAL: Final = "all"
+"""The last row of a table of several clients."""
 
 _OF_ROUTES: Final = {"route", "service", "requests", "error rate", *_PERCENTILES}
 
@@ -53,6 +58,8 @@ def named(names: Sequence[str]) -> Callable[[Request], Iterator[Section]]:
             table = catalogue.table_named(request.run, name).head(MOST_ROWS)
             if name in _IN_OVERVIEW and _is_in_overview(table, request.overview):
                 table = _hiding(table, _IN_OVERVIEW[name])
+            if request.medium is not Medium.WORKBOOK:
+                table = _with_short_event_names(table)
             if request.wall_clock is False and isinstance(table.write, Formatter):
                 table = replace(table, write=replace(table.write, clock=request.clock))
             yield Section(catalogue.title_of(request.run, name), [table], anchor=table.name)
@@ -89,12 +96,25 @@ def _is_in_overview(table: Table, overview: Overview | None) -> bool:
     """Return whether the overview has each row of a table, apart from the total of the clients."""
     if overview is None or not len(table):
         return False
-    names = {*overview.frame["stream"], *overview.resources["resource"], "all"}
+    names = {*overview.frame["stream"], *overview.resources["resource"], _TOTAL}
     return names.issuperset(table.columns[0].values)
 
 
+def _with_short_event_names(table: Table) -> Table:
+    columns = list(table.columns)
+    for number, column in enumerate(columns):
+        if column.name == "event":
+            names = [name and event_text(name) for name in column.values]
+            columns[number] = replace(column, values=names)
+    return replace(table, columns=columns)
+
+
 def _hiding(table: Table, names: Collection[str]) -> Table:
-    """Return a table with some columns that only a workbook has."""
+    """Return a table with some columns that only a workbook has. A note keeps their totals."""
+    hidden = [column for column in table.columns if column.name in names]
+    if len(table) > 1 and table.columns[0].values[-1] == _TOTAL:
+        totals = ", ".join(f"{column.heading} {table.text_at(column, -1)}" for column in hidden)
+        table = replace(table, notes=[f"all together: {totals}", *table.notes])
     columns = [
         replace(column, is_displayed=False) if column.name in names else column
         for column in table.columns

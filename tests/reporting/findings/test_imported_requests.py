@@ -8,7 +8,6 @@ import pytest
 
 from foundation_lab import Backend, Simulation, Workload, exponential, lab, poisson
 from foundation_lab.faults import Once, SlowDown, inject
-from foundation_lab.reporting import summarise
 from foundation_lab.reporting.findings.evidence import Evidence
 from foundation_lab.reporting.findings.opening import answer, reasons
 from foundation_lab.services import ReplicaSet
@@ -24,11 +23,6 @@ def sentence(recording):
 
 
 @pytest.fixture(scope="module")
-def summary():
-    return summarise(imported_incident())
-
-
-@pytest.fixture(scope="module")
 def investigated():
     known = Evidence(imported_incident())
     assert known.search.found.service == "db"
@@ -38,10 +32,12 @@ def investigated():
 @pytest.fixture
 def known(investigated):
     """The evidence on the incident; a test may replace its findings."""
-    return copy(investigated)
+    known = copy(investigated)
+    known.search = copy(investigated.search)
+    return known
 
 
-def test_answer_says_when_what_and_which_service(known, summary):
+def test_answer_says_when_what_and_which_service(known):
     assert re.fullmatch(OUTAGE, answer(known).card.headline)
 
 
@@ -59,7 +55,7 @@ def test_one_slow_replica_is_named_itself():
     assert lab.investigate(sim.recording).service == "app-2"
 
 
-def test_evidence_names_the_errors_and_says_if_there_was_no_recovery(known, summary):
+def test_evidence_names_the_errors_and_says_if_there_was_no_recovery(known):
     stuck = imported(lab.run("supervisor_gives_up", until=90))
     over, lasting = dict(reasons(known)), dict(reasons(Evidence(stuck)))
     assert re.fullmatch(r"CircuitOpen \(\d+\), \w+ \(\d+\)\.", over["Errors"])
@@ -67,19 +63,19 @@ def test_evidence_names_the_errors_and_says_if_there_was_no_recovery(known, summ
     assert lasting["Recovery"] == "The system did not recover before the end of the recording."
 
 
-def test_route_of_the_only_service_ends_the_answer_with_its_figures(known, summary):
+def test_route_of_the_only_service_ends_the_answer_with_its_figures(known):
     only, affected = known.search.found.services.head(1), ("only route = a: latency ×3",)
     known.search.found = replace(known.search.found, services=only, affected=affected)
     assert answer(known).card.headline.endswith("; only route = a: latency ×3.")
 
 
-def test_only_service_has_no_runner_up(known, summary):
+def test_only_service_has_no_runner_up(known):
     assert "Runner-up" in dict(reasons(known))
     known.search.found = replace(known.search.found, services=known.search.found.services.head(1))
     assert "Runner-up" not in dict(reasons(known))
 
 
-def test_weak_evidence_names_no_service(known, summary):
+def test_weak_evidence_names_no_service(known):
     known.search.found = replace(known.search.found, evidence="weak")
     assert answer(known).card.headline.endswith("; the cause is unclear.")
     assert dict(reasons(known))["Evidence"] == "No service stands out enough to be named."
@@ -92,7 +88,7 @@ def test_weak_evidence_names_no_service(known, summary):
         ("weak", "; only route = a: b: latency ×3; the cause is unclear.", False),
     ],
 )
-def test_figures_of_a_route_stand_once(evidence, ending, clue, known, summary):
+def test_figures_of_a_route_stand_once(evidence, ending, clue, known):
     affected = ("only route = a: b: latency ×3",)
     known.search.found = replace(known.search.found, evidence=evidence, affected=affected)
     assert answer(known).card.headline.endswith(ending)
@@ -101,7 +97,11 @@ def test_figures_of_a_route_stand_once(evidence, ending, clue, known, summary):
 
 @pytest.mark.parametrize(
     ("until", "start"),
-    [(30, "Nothing unusual: 100 %"), (10, "Nothing unusual: 100 %"), (1, "Too few requests")],
+    [
+        (30, "No period stands out: 100 %"),
+        (10, "No period stands out: 100 %"),
+        (1, "Too few requests"),
+    ],
 )
 def test_healthy_run_has_an_answer_too(until, start):
     assert sentence(imported(lab.run("first_run", until=until))).startswith(start)

@@ -17,7 +17,7 @@ from foundation_lab.recording.schema import Defect
 from foundation_lab.reporting import summarise
 from foundation_lab.reporting.findings.evidence import Evidence
 from foundation_lab.reporting.findings.opening import answer, reasons
-from tests.reporting.pages import read_table, render, sheets
+from tests.reporting.pages import printed, read_table, render, sheets
 
 RATE = 2
 WINDOW = {"start": 20, "duration": 10}
@@ -59,7 +59,7 @@ def test_crashes_in_a_loop_share_a_row_and_all_reports_share_their_reruns():
         return sim
 
     run = lab.run(council, until=59.9)
-    assert answer_on(run).sentence == (
+    assert answer_on(run).card.headline == (
         "10 `majority_vote` votes failed during the `a`, `b` and `c` crash (20.5–30.5 s); "
         "no single fault accounts for this."
     )
@@ -73,7 +73,7 @@ def test_an_edited_model_is_not_repeated_for_a_report_and_impact_warns(monkeypat
     run = run_of(fl.Outage(**WINDOW))
     with monkeypatch.context() as patch:
         patch.setattr(sys.modules[__name__], "RATE", 3)
-        assert answer_on(run).text.endswith("RATE changed after the run.")
+        assert printed(answer_on(run).card).endswith("RATE changed after the run.")
         with pytest.warns(UserWarning, match="RATE changed"):
             assert "RATE changed" in lab.impact(run).cautions[0]
         with pytest.warns(UserWarning, match="RATE"):
@@ -86,13 +86,15 @@ def test_an_overload_stays_visible_beside_a_slight_fault():
     found = answer_on(
         run_of(fl.ErrorRate(rate=1, start=5, duration=1), service_time=0.6, until=300)
     )
-    assert "Even without faults, the run ended with a backlog: 100 of 599 requests" in found.text
+    assert "Even without faults, the run ended with a backlog: 100 of 599 requests" in printed(
+        found.card
+    )
 
 
 def test_a_fallback_that_hides_a_fault_is_named():
     found = answer_on(run_of(fl.Outage(**WINDOW), has_fallback=True))
     assert not found.is_trouble
-    assert found.sentence.endswith(
+    assert found.card.headline.endswith(
         "`stale` caught 20 failed calls, of which 20 got a fallback result."
     )
 
@@ -124,13 +126,13 @@ def test_a_cell_counts_the_failures_after_a_crash_once():
     assert "Outside the faults" not in cell
 
 
-def test_two_defects_open_the_answer_and_the_others_open_the_reasons():
+def test_two_defects_open_the_answer_and_the_others_are_cautions():
     run = run_of(until=2)
     run.facts = replace(
         run.facts, defects=tuple(Defect("bug", each) for each in ("A.", "B.", "C."))
     )
-    assert (answer_on(run).sentence, answer_on(run).card.findings) == ("A.", ["B."])
-    assert reasons(Evidence(run))[0] == ("Other defects", "C.")
+    assert (answer_on(run).card.headline, answer_on(run).card.findings) == ("A.", ["B."])
+    assert answer_on(run).card.cautions == ["C."]
 
 
 def test_work_that_hangs_without_faults_is_not_blamed_on_them():
@@ -147,7 +149,7 @@ def test_work_that_hangs_without_faults_is_not_blamed_on_them():
 def test_a_client_that_stood_still_beside_others_is_named():
     sim = shop()
     fl.Workload(sim, "batch", fl.timestamps([1, 2]), lambda: sim.sleep(99))
-    assert "`batch` requests stalled at 1 s" in answer_on(lab.run(sim, until=10)).sentence
+    assert "`batch` requests stalled at 1 s" in answer_on(lab.run(sim, until=10)).card.headline
 
 
 def packing(seed=1):

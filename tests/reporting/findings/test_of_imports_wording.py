@@ -7,7 +7,6 @@ import polars as pl
 import pytest
 
 from foundation_lab.analytics.analyses.trends.latency_drift import Drift
-from foundation_lab.reporting import summarise
 from foundation_lab.reporting.findings.evidence import Evidence
 from foundation_lab.reporting.findings.opening import answer, reasons
 from foundation_lab.units.formatting import duration_text
@@ -19,14 +18,16 @@ RISE = Drift(None, 0.04, 0.06, has_trend=True, is_steady=True)
 @pytest.fixture(scope="module")
 def told():
     """Return a function that gives the answer and the reasons for changed findings."""
-    usual, _summary = Evidence(imported_incident()), summarise(imported_incident())
+    usual = Evidence(imported_incident())
     answer(usual)
     reasons(usual)
 
     def told(known=None, **changes):
         evidence = copy(usual)
+        evidence.search = copy(usual.search)
         evidence.search.found = replace(usual.search.found, **changes)
-        vars(evidence).update(known or {})
+        for each in (evidence, evidence.search):
+            vars(each).update(known or {})
         return answer(evidence), dict(reasons(evidence))
 
     told.found, told.requests = usual.search.found, usual.requests
@@ -35,7 +36,7 @@ def told():
 
 def test_cause_is_worded_by_the_kind_of_incident(told):
     def cause(**changes):
-        return told(affected=(), **changes)[0].sentence.partition("; ")[2]
+        return told(affected=(), **changes)[0].card.headline.partition("; ")[2]
 
     more, incidents = "twice as many requests came", told.found.incidents
     assert cause(traffic=more) == "twice as many requests came; the evidence points mostly to db."
@@ -57,7 +58,7 @@ def test_cause_is_worded_by_the_kind_of_incident(told):
 
 def test_failures_at_normal_times_are_added_unless_the_change_states_them(told):
     def sentence(share, known):
-        return told(known, before=told.found.before._replace(errors=share))[0].sentence
+        return told(known, before=told.found.before._replace(errors=share))[0].card.headline
 
     only_a_rise = {"drift": RISE, "periods": told.found.periods.clear()}
     assert sentence(0.015, only_a_rise).endswith(
@@ -103,18 +104,18 @@ def test_sample_is_described_once(told):
 def test_steady_rise_and_other_periods_follow_the_change(told):
     found = told.found
     assert (
-        told({"drift": RISE})[0].sentence.partition(" Also")[2]
+        told({"drift": RISE})[0].card.headline.partition(" Also")[2]
         == ": latency rose steadily from about 40 ms to 60 ms."
     )
     uneven = {"drift": RISE._replace(is_steady=False)}
     assert (
-        told(uneven | {"passing_periods": [(found.start, found.end)]})[0].sentence.partition(
+        told(uneven | {"passing_periods": [(found.start, found.end)]})[0].card.headline.partition(
             " Also"
         )[2]
         == ": latency rose from about 40 ms to 60 ms."
     )
-    assert "Also" not in told(uneven | {"passing_periods": []})[0].sentence
-    assert told({"drift": RISE, "periods": found.periods.clear()})[0].sentence.startswith(
+    assert "Also" not in told(uneven | {"passing_periods": []})[0].card.headline
+    assert told({"drift": RISE, "periods": found.periods.clear()})[0].card.headline.startswith(
         "Latency rose steadily"
     )
 
@@ -124,7 +125,7 @@ def test_steady_rise_and_other_periods_follow_the_change(told):
     said, why = told(
         {"periods": with_earlier(found.periods)}, incidents=with_earlier(found.incidents)
     )
-    assert said.sentence.endswith(" Also: 1 other period stood out.")
+    assert said.card.headline.endswith(" Also: 1 other period stood out.")
     assert why["Other periods"] == "09:00:01 to 09:00:05 UTC (probably db)."
 
 
@@ -134,7 +135,7 @@ def test_recording_without_a_change_is_described_by_what_was_examined(told):
         empty = {name: getattr(told.found, name).clear() for name in ("clues", "other_changes")}
         found, why = told(known, **calm | empty | changes)
         assert not {"Evidence", "Recovery", "Errors"} & why.keys()
-        return found.sentence.partition(":")[0], found.is_trouble
+        return found.card.headline.partition(":")[0], found.is_trouble
 
     assert said(errors=0.01) == ("Nothing unusual", False)
     assert said(unexamined=("logs",)) == ("No period stands out", False)
@@ -158,9 +159,11 @@ def test_a_change_is_trouble_and_its_slowest_request_is_described(told):
         f"{duration_text(told.requests['duration'].max())}, ended at"
     )
     two = told.found.services.head(2)
-    assert told(services=two, affected=())[0].sentence.endswith("the evidence points mostly to db.")
+    assert told(services=two, affected=())[0].card.headline.endswith(
+        "the evidence points mostly to db."
+    )
     assert "Runner-up" in told(services=two)[1]
     assert (
         "; only a: slow; the"
-        in told(evidence="weak", affected=("only a: slow", "only b: slow"))[0].sentence
+        in told(evidence="weak", affected=("only a: slow", "only b: slow"))[0].card.headline
     )

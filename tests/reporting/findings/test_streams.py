@@ -61,7 +61,7 @@ def test_a_lost_award_is_named_by_causes_and_counted_in_the_report():
     run = food_delivery()
     dropped = analytics.messages(run).filter(outcome="dropped")
     awards = dropped.filter(kind="accept")
-    assert f"{len(awards)} accept" in findings_on(run)["Lost results"]
+    assert f"{len(awards)} accept" in answer_on(run).card.findings[-1]
     only_award = awards.filter(
         ~pl.col("session_id").is_in(
             dropped.filter(pl.col("kind") != "accept")["session_id"].implode()
@@ -155,7 +155,7 @@ def test_a_small_client_that_fails_without_a_fault_is_named_with_the_root_error(
     fl.Workload(sim, "admin", fl.timestamps([10, 12]), lambda: api.request("search"))
     found = answer_on(lab.run(sim, until=30))
     assert found.is_trouble
-    assert found.sentence == "2 of 2 `admin` requests failed (100 %)."
+    assert found.card.headline == "2 of 2 `admin` requests failed (100 %)."
     assert findings_on(sim.recording)["Errors"] == "BackendError at index (2)."
 
 
@@ -181,7 +181,7 @@ def test_work_that_waits_at_the_end_is_trouble_but_work_in_service_is_not(slots,
     fl.Workload(sim, "web", fl.timestamps(range(94)), db.request)
     found = answer_on(lab.run(sim, until=100))
     assert found.is_trouble == is_trouble
-    assert ("backlog: 90 of 94 `db` calls were still waiting" in found.sentence) == is_trouble
+    assert ("backlog: 90 of 94 `db` calls were still waiting" in found.card.headline) == is_trouble
 
 
 def test_replies_that_came_too_late_are_not_blamed_on_the_network():
@@ -197,6 +197,6 @@ def test_replies_that_came_too_late_are_not_blamed_on_the_network():
 
     network.mailbox("bela", main=reply)
     network.mailbox("ada", main=ask)
-    assert answer_on(lab.run(sim, until=10)).sentence.startswith(
+    assert answer_on(lab.run(sim, until=10)).card.headline.startswith(
         "Agents lost 1 of 2 messages at 2 s (1 as replies to requests that were over)."
     )

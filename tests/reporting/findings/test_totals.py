@@ -34,7 +34,7 @@ def test_history_of_locust_has_its_totals(steps, failing, ending, tmp_path):
     for time, n in enumerate(steps, 1_780_000_000):
         lines += [f"{time},Aggregated,{10 * n},{failing * n},19000", f"{time},/cart,{n},0,5"]
     found = answer_to(lines, tmp_path / "history.csv")
-    assert found.sentence.endswith(ending)
+    assert found.card.headline.endswith(ending)
     assert found.is_trouble == bool(failing)
 
 
@@ -51,7 +51,9 @@ def test_counters_give_their_increase(tmp_path):
         for time, step in enumerate([7, 8, 1, 2], 1_780_000_000)
     ]
     found = answer_to(lines, tmp_path / "metrics.txt")
-    assert found.sentence.endswith("3 of 30 requests failed (10 %); response times: mean 200 ms.")
+    assert found.card.headline.endswith(
+        "3 of 30 requests failed (10 %); response times: mean 200 ms."
+    )
 
 
 def test_unknown_outcomes_are_no_success():
@@ -86,7 +88,7 @@ def test_a_counter_that_stands_still_has_not_restarted(last, expected, tmp_path)
 def test_the_totals_of_a_load_test_may_have_a_single_request(tmp_path):
     lines = ["Timestamp,Name,Total Request Count,Total Failure Count"]
     lines += [f"{1_780_000_000 + n},Aggregated,{n},{n}" for n in (0, 1)]
-    assert "1 of 1 request failed" in answer_to(lines, tmp_path / "history.csv").sentence
+    assert "1 of 1 request failed" in answer_to(lines, tmp_path / "history.csv").card.headline
 
 
 def test_failures_are_a_lower_bound_if_one_file_has_no_outcomes(tmp_path):
@@ -104,4 +106,4 @@ def test_totals_follow_an_incident_in_the_metrics(tmp_path):
         lines.append(f"{1_780_000_000 + 10 * n},Aggregated,{n},0,{latency}")
     found = answer_to(lines, tmp_path / "history.csv")
     assert found.is_trouble
-    assert re.search(r"20:36:50.* 0 of 120 requests failed", found.sentence)
+    assert re.search(r"20:36:50.* 0 of 120 requests failed", found.card.headline)

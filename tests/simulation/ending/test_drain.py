@@ -13,6 +13,7 @@ from foundation_lab.recording.work.kinds import work_named
 from foundation_lab.reporting.findings.evidence import Evidence
 from foundation_lab.reporting.findings.opening import answer
 from foundation_lab.simulation.ending.drain import drained
+from tests.reporting.pages import printed
 
 END = 100
 KEEP = pytest.mark.parametrize("keep", ["events", "aggregates"])
@@ -355,4 +356,4 @@ def test_partial_outage_that_the_model_makes_itself_misses_a_latency_limit_and_i
 
     assert gate({"at_most": {"p95": 30}}, locked).objectives[0].verdict == "missed"
     run = lab.run(locked, until=END)
-    assert "delayed past the end" in answer(Evidence(run), reporting.summarise(run)).text
+    assert "delayed past the end" in printed(answer(Evidence(run)).card)

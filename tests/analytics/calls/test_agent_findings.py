@@ -1,4 +1,4 @@
-"""The key figures, the trouble and the explained session of a report on agents."""
+"""The trouble and the explained session of a report on agents."""
 
 from functools import partial
 
@@ -6,10 +6,9 @@ import pytest
 
 from foundation_lab import Crash, inject
 from foundation_lab.agents import PeerSession
-from foundation_lab.analytics.calls.agent_findings import key_figures, reasons, trouble
+from foundation_lab.analytics.calls.agent_findings import reasons, trouble
 from foundation_lab.analytics.calls.idle_agents import stalls
 from foundation_lab.analytics.run_tables.tokens import failed_calls
-from foundation_lab.reporting import summarise
 from foundation_lab.telemetry import events as e
 from tests.analytics.run_tables.reading import columns_of, rows_of
 from tests.recording.sessions.teams import team
@@ -28,18 +27,7 @@ def sessions(*ends, until=10, **options):
 
 
 def of(function, sim):
-    return function(sim.recording, summarise(sim.recording))
-
-
-def test_key_figures_count_completed_failed_and_open_sessions():
-    assert of(key_figures, sessions((1, None), (3, None))) == {
-        "sessions completed": "2 of 2",
-        "median time to a result": "2 s",
-    }
-    assert of(key_figures, sessions((1, "outbid"), (None, None))) == {
-        "sessions completed": "0 of 1"
-    }
-    assert of(key_figures, sessions((None, None))) == {"sessions still open": "1"}
+    return function(sim.recording)
 
 
 def test_the_oldest_open_session_is_explained():
@@ -104,7 +92,6 @@ def test_lost_messages_are_trouble_only_without_sessions():
         "agents lost 1 of 1 message in the whole run (1 in the network)",
         "1 agent crashed and stayed down",
     ]
-    assert of(key_figures, sim) == {"agent messages lost": "1"}
     PeerSession(ada, "probe").fail("outbid")
     assert of(trouble, sim) == [
         (

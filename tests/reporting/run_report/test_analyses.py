@@ -4,7 +4,6 @@ from functools import cache
 
 import pytest
 from bs4 import BeautifulSoup
-from foundation_lab.reporting.documents.findings import Incident, findings_of, is_restated
 
 from foundation_lab import (
     Backend,
@@ -17,10 +16,8 @@ from foundation_lab import (
     lab,
     poisson,
 )
-from foundation_lab.reporting import summarise
-from foundation_lab.reporting.findings.evidence import Evidence
-from foundation_lab.reporting.findings.opening import answer
-from tests.reporting.pages import sheets
+from foundation_lab.reporting.findings.changes import Incident, is_restated
+from tests.reporting.pages import render, sheets
 
 
 @cache
@@ -39,33 +36,35 @@ def shop(*, outage=True, slow_period=False):
 
 
 def findings(run):
-    """Return the findings of the body and of the appendix, by heading."""
-    evidence, summary = Evidence(run), summarise(run)
-    parts = findings_of(evidence, summary, answer(evidence).card)
-    return [dict([*part.lines, *part.cards]) for part in parts]
+    """Return the sections and the findings of the body and of the appendix, by heading."""
+    page = BeautifulSoup(render(run), "html.parser")
+    appendix = page.select_one(".appendix").extract()
+    return [{each.text: each.parent for each in part.select("h2, h3")} for part in (page, appendix)]
 
 
 def test_outage_is_left_to_the_fault_table_and_its_tables_to_the_appendix():
     body, appendix = findings(shop())
-    assert set(body) == {"Errors"}
-    assert "db" in appendix["Queueing"]
-    for heading, result in ("Trend", lab.trends(shop())), ("Anomalies", lab.anomalies(shop())):
-        assert appendix[heading].table == result._card.table
-        assert appendix[heading].headline != result.headline
+    assert not {"Anomalies", "Trends", "Correlations", "Bottleneck"} & set(body)
+    assert "ServiceDown at db" in body["Errors"].text
+    assert "db" in appendix["Queueing"].text
+    for heading, result in ("Trends", lab.trends(shop())), ("Anomalies", lab.anomalies(shop())):
+        assert len(appendix[heading].select("tbody tr")) == len(result.frame)
+        assert not appendix[heading].select(".headline")
 
 
 def test_incident_that_no_fault_explains_is_stated_once():
-    run = shop(slow_period=True)
-    body, _ = findings(run)
-    card = body["Anomalies"]
-    assert (card.headline == lab.anomalies(run).headline) + len(card.table.rows) == 1
-    assert "error" not in card.text()
-    assert "Trend" not in body
+    body, appendix = findings(shop(slow_period=True))
+    (row,) = body["Anomalies"].select("tbody tr")
+    assert "error" not in row.text
+    assert "Trends" not in body
+    assert "Anomalies" not in appendix
 
 
 def test_anomaly_in_the_opening_is_not_repeated():
-    body, _ = findings(shop(outage=False, slow_period=True))
-    assert not {"Anomalies", "Trend", "Percentiles"} & set(body)
+    run = shop(outage=False, slow_period=True)
+    body, _ = findings(run)
+    assert not {"Anomalies", "Trends", "Percentiles"} & set(body)
+    assert render(run, "md").count(lab.anomalies(run).headline) == 1
 
 
 @pytest.mark.parametrize(
@@ -105,11 +104,11 @@ def test_body_opens_with_the_verdicts_and_all_links_have_a_target(appendix, tmp_
     path = lab.report(run, tmp_path / "r.html", sections="## Advice\nWait.", appendix=appendix)
     page = BeautifulSoup(path.read_text(encoding="utf-8"), "html.parser")
     folded = [each["id"] for each in page.select(".appendix section")]
-    body = ["objectives", "answer", "overview", "own-1", "evidence"]
+    body = ["objectives", "answer", "own-1", "overview", "evidence"]
     assert [each["id"] for each in page.select("section")] == body + folded
     assert [link["href"][1:] for link in page.select("a")] == folded
     assert bool(folded) == appendix
-    assert page.select_one("#objectives.trouble")
+    assert page.select_one("#objectives.bad")
     assert "objective" not in page.select_one("#answer").text
     assert run.digest in page.text
 

@@ -1,7 +1,5 @@
 """The clauses on the work of a recording."""
 
-from types import SimpleNamespace
-
 import polars as pl
 import pytest
 
@@ -12,7 +10,6 @@ from foundation_lab.reporting.findings.requests import (
     errors,
     failing_route,
     overall,
-    slowest_within,
 )
 from foundation_lab.reporting.findings.wording import listed
 from tests.reporting.worlds import play
@@ -84,10 +81,3 @@ def test_route_is_named_if_it_has_most_failures_and_fails_far_more_often(routes,
     known = Evidence(formats.read_calls(calls, unit="s"))
     assert failing_route(known) == expected
     assert overall(known, REQUESTS, known.requests).partition("; ")[2] == (expected or "")
-
-
-def test_slowest_request_of_a_period_was_under_way_in_it():
-    examples = [SimpleNamespace(request={"start": n, "time": n + 2}) for n in (20, 0, 10)]
-    known = SimpleNamespace(examples=examples)
-    found = [slowest_within(known, *each) for each in ((12, 15), (5, 10), (5, 9), (1, 20))]
-    assert found == [examples[2], examples[2], None, examples[0]]

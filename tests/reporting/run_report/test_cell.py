@@ -9,7 +9,8 @@ import pytest
 from foundation_lab import Simulation, formats, lab
 from foundation_lab.alerting import AlertRule, backtest_series
 from foundation_lab.recording.recording import Recording
-from foundation_lab.reporting import notebook_html, summarise, tables
+from foundation_lab.reporting import summarise, tables
+from foundation_lab.reporting.run_report import cell, tables as table_sections
 from foundation_lab.telemetry.events.request import Finished
 from tests.reporting.worlds import play
 
@@ -32,7 +33,7 @@ def log(path="/cart"):
 def test_an_import_shows_its_answer_figures_and_routes():
     text = text_of(log())
     assert "25 % of 400 requests failed" in text
-    assert "400 requests 75 % succeeded 3 successes per second 250 ms p50 250 ms p99" in text
+    assert "400 25 % 3/s 250 ms 250 ms 250 ms" in text
     assert re.search(r"/users/\{id\} \S+ 100 0 % 250 ms 250 ms", text)
 
 
@@ -58,13 +59,13 @@ def test_text_from_files_stays_text():
 
 
 def test_a_large_recording_is_not_investigated(monkeypatch):
-    monkeypatch.setattr(notebook_html, "MOST_IMPORTED_EVENTS", 399)
-    monkeypatch.delattr(notebook_html, "answer_below_verdicts")
+    monkeypatch.setattr(cell, "MOST_IMPORTED_EVENTS", 399)
+    monkeypatch.delattr(cell, "blocks_of")
     text = text_of(log())
-    assert "75 % succeeded" in text
+    assert "75 %" in text
     assert "lab.investigate(recording)" in text
-    monkeypatch.setattr(notebook_html, "MOST_REQUESTS", 399)
-    assert "succeeded" not in text_of(log())
+    monkeypatch.setattr(cell, "MOST_REQUESTS", 399)
+    assert "75 %" not in text_of(log())
 
 
 def test_a_damaged_recording_shows_the_error_instead_of_raising(tmp_path):
@@ -89,9 +90,9 @@ def test_alerts_show_the_notes_on_their_rules_whether_or_not_one_fired(expressio
 
 
 def test_a_large_run_shows_its_fault_table_and_only_omits_the_folded_tables(monkeypatch):
-    assert notebook_html.MOST_EVENTS >= 1_000_000
-    monkeypatch.setattr(notebook_html, "MOST_DETAILED_EVENTS", 0)
-    monkeypatch.setattr(notebook_html, "MOST_REPEATED_EVENTS", 0)
+    assert cell.MOST_EVENTS >= 1_000_000
+    monkeypatch.setattr(table_sections, "MOST_DETAILED_EVENTS", 0)
+    monkeypatch.setattr(cell, "MOST_REPEATED_EVENTS", 0)
     text = text_of(lab.run("library_outage", until=130))
     assert "db outage, from 120 s readers 0 % → 100 %" in text
     assert "Whole run stream count" in text

@@ -32,7 +32,7 @@ from tests.recording.sessions.teams import NAMES, team
 def opening(sim, *, is_trouble=True):
     found = answer(Evidence(sim.recording))
     assert found.is_trouble == is_trouble
-    return " ".join([found.sentence, *found.card.findings])
+    return " ".join([found.card.headline, *found.card.findings])
 
 
 def coordinated(protocol, **options):

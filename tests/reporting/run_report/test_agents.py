@@ -39,7 +39,7 @@ def test_the_report_opens_with_the_failed_votes_their_period_and_their_cause(out
     assert "20 found no majority. An agent was down in 20 of 20 failed votes, and in 0" in text
     assert "Down: chen (crashed at 299 s), dora" in text
     assert [read_table(page, "overview")[0][name] for name in ("count", "failed")] == ["120", "20"]
-    headings = re.findall(r"<h2>(.*?)</h2>", page)
+    headings = re.findall(r"<h2[^>]*>(.*?)</h2>", page)
     assert len(set(headings)) == len(headings)
     assert {"Agent sessions", "Sessions by protocol"} <= set(headings)
     assert "Events by family" not in headings
@@ -56,7 +56,7 @@ def test_votes_that_take_steadily_longer_are_named():
     Coordinator(sim, registry).repeat(teams.NAMES, vote, interval=5, timeout=2)
     sim.run(until=599)
     found = answer(Evidence(sim.recording))
-    assert found.sentence == lab.trends(sim.recording).headline
+    assert found.card.headline == lab.trends(sim.recording).headline
 
 
 def test_the_answer_has_every_fault_of_the_voters():
@@ -120,7 +120,7 @@ def test_beside_requests_the_report_counts_lost_messages_and_draws_a_failed_vote
     page = render(sim.recording)
     lost = sim.recording.frame("mabeam.coordination.message_dropped").filter(reason="loss").height
     assert read_table(page, "sessions")[0]["lost"] == str(lost)
-    diagram = words(re.search(r'(?s)<section id="one-session">.*?</section>', page)[0])
+    diagram = words(re.search(r'(?s)<section id="one-session".*?>.*?</section>', page)[0])
     session = re.search(r"Messages of a failed vote The vote '(.*?)' timed out", diagram)[1]
     assert diagram.count("(loss)") == sim.recording.sessions.filter(session_id=session)["lost"][0]
 

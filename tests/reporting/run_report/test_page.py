@@ -13,7 +13,6 @@ import numpy as np
 import polars as pl
 import pytest
 from bs4 import BeautifulSoup
-from foundation_lab.reporting.documents.run_page import MAX_EMBEDDED, MAX_ROWS, render
 
 from foundation_lab import formats, lab
 from foundation_lab.charts.page.graphic import in_script
@@ -24,7 +23,7 @@ from foundation_lab.telemetry import events as e
 from foundation_lab.units.formatting import duration_text
 from tests.analytics import kinds
 from tests.recording.sessions.teams import votes
-from tests.reporting.pages import ATTACK, Page, read_table
+from tests.reporting.pages import ATTACK, Page, read_table, render
 from tests.reporting.worlds import Script, checkout_under_outage, play
 
 MEGABYTE = 1_000_000
@@ -48,7 +47,7 @@ def page(html: str) -> Page:
 def test_saved_recording_gives_the_same_page(shop: Recording, html: str, tmp_path: Path) -> None:
     shop.save(tmp_path / "run")
     written = write_report(Recording.load(tmp_path / "run"), tmp_path / "deep" / "report.html")
-    assert written.read_bytes().rpartition(b"<!--")[0] == html.encode()  # a checksum follows
+    assert written.read_bytes() == html.encode()
     assert written.stat().st_size < 1.6 * MEGABYTE
     assert sorted(path.name for path in tmp_path.iterdir()) == ["deep", "run"]
     assert list(written.parent.iterdir()) == [written]
@@ -66,7 +65,7 @@ def test_page_shows_the_run_and_its_key_figures(shop: Recording, page: Page) -> 
         assert expected in page.text
     for heading in ("Requests by client", "Durations by service", "Errors", "Faults", "Alerts"):
         assert heading in page.text
-    assert "80.8 %" in page.text
+    assert "19.2 %" in page.text
 
 
 def test_first_screen_has_the_answer_and_the_overview(shop: Recording, html: str) -> None:
@@ -90,7 +89,9 @@ def test_page_draws_latency_once_and_folds_what_only_a_programmer_needs(
         "evidence",
     ]
     assert [each["id"] for each in appendix.select("section[id]")] == [
-        "analyses",
+        "anomalies",
+        "trends",
+        "correlations",
         "method",
         "clients",
         "periods",
@@ -114,13 +115,13 @@ def test_page_draws_latency_once_and_folds_what_only_a_programmer_needs(
         "chart-utilisation",
         "chart-breakers",
         "chart-pools",
-        "one-session",
         "chart-incidents",
+        "one-session",
         "explore",
         "again",
     ]
     assert "2026-01-31" in page.text.partition("What went wrong")[0]
-    for detail in (shop.digest, "Slowest requests", "request.finished"):
+    for detail in ("Slowest request", "request.finished"):
         assert detail in appendix.text
         assert detail not in page.select_one("main").text
 
@@ -156,10 +157,10 @@ def test_security_policy_allows_only_the_script_of_the_page(page: Page) -> None:
     assert "http" not in policy
 
 
-def test_page_embeds_the_summary_as_json(shop: Recording, page: Page) -> None:
-    embedded = page.data("summary")
-    expected = json.loads(msgspec.json.encode(summarise(shop)))
-    assert embedded == {**expected, "cut": {}}
+def test_page_embeds_only_the_data_of_its_figures(shop: Recording) -> None:
+    page = BeautifulSoup(render(shop, appendix=False), "html.parser")
+    holders = {each.find_parent("section")["id"] for each in page.select("[type$=json]")}
+    assert holders == {"overview"}
 
 
 def test_names_from_a_recording_are_escaped(page: Page) -> None:
@@ -169,9 +170,6 @@ def test_names_from_a_recording_are_escaped(page: Page) -> None:
     assert odd.scripts[-1] == page.scripts[-1]
     assert f"payments{ATTACK}" in odd.text
     assert f"Title {ATTACK}" in odd.text
-    summary = odd.data("summary")
-    assert isinstance(summary, dict)
-    assert summary["breakers"][0]["name"] == f"payments{ATTACK}"
 
 
 def test_json_in_a_script_has_the_same_value_and_no_markup() -> None:
@@ -191,7 +189,7 @@ def test_page_of_a_partial_recording_shows_its_end_and_error(shop: Recording) ->
     facts = msgspec.structs.replace(shop.facts, status="failed", error="DeadlockError: <stuck>")
     page = Page(render(Recording(shop._parts, facts)))
     assert "is partial: it ends at 13:00:00, with DeadlockError: <stuck>." in page.text
-    assert any(a.get("class") == "partial" for _, a in page.elements)
+    assert any(a.get("class") == "caution" for _, a in page.elements)
 
 
 def test_page_shows_the_command_that_reproduces_a_scenario() -> None:
@@ -208,11 +206,10 @@ def test_page_shows_the_command_that_reproduces_a_scenario() -> None:
 
 def test_page_starts_with_the_description_of_the_scenario() -> None:
     recording = play([], until=1.0)
-    assert 'class="question"' not in render(recording)
     scenario = {"name": "tiny", "description": "Is 1 < 2?\n", "seed": 7}
     facts = msgspec.structs.replace(recording.facts, scenario=scenario)
     page = render(Recording(recording._parts, facts))
-    assert '<p class="question">Is 1 &lt; 2?</p>' in page
+    assert "<p>Is 1 &lt; 2?</p>" in page
 
 
 def test_page_of_a_python_model_explains_how_to_reproduce_it() -> None:
@@ -234,11 +231,7 @@ def test_size_of_the_page_is_limited() -> None:
     text = render(play(script, until=2_000.0))
     page = Page(text)
     assert len(text.encode()) < 1.6 * MEGABYTE
-    assert f"The first {MAX_ROWS} of 1,200 rows." in page.text
-    summary = page.data("summary")
-    assert isinstance(summary, dict)
-    assert summary["cut"]["faults"] == 1_200
-    assert len(summary["faults"]) == MAX_EMBEDDED
+    assert "First 200 of 1,200 rows." in page.text
 
 
 def test_report_overwrites_only_earlier_reports(tmp_path: Path) -> None:
@@ -268,7 +261,7 @@ def test_failed_report_keeps_the_earlier_one(tmp_path: Path) -> None:
 
 
 def test_importing_the_package_does_not_import_heavy_dependencies() -> None:
-    heavy = {"plotly", "jinja2", "xlsxwriter", "pandas", "simpy", "scipy"}
+    heavy = {"plotly", "xlsxwriter", "pandas", "simpy", "scipy"}
     program = f"import sys, foundation_lab.reporting; print(sorted({heavy} & {{*sys.modules}}))"
     done = subprocess.run(
         [sys.executable, "-c", program], capture_output=True, text=True, check=True, timeout=60
@@ -276,11 +269,11 @@ def test_importing_the_package_does_not_import_heavy_dependencies() -> None:
     assert done.stdout.strip() == "[]"
 
 
-def test_report_with_charts_does_not_import_plotly() -> None:
+def test_report_with_charts_does_not_import_plotly(tmp_path: Path) -> None:
     program = (
         "import sys; from foundation_lab import lab; "
-        "from foundation_lab.reporting.report import render; "
-        "print('id=\"overview' in render(lab.run('first_run', until=1)), 'plotly' in sys.modules)"
+        f"page = lab.run('first_run', until=1).report({str(tmp_path / 'r.html')!r}); "
+        "print(b'id=\"overview' in page.read_bytes(), 'plotly' in sys.modules)"
     )
     done = subprocess.run(
         [sys.executable, "-c", program], capture_output=True, text=True, check=True, timeout=60
@@ -318,7 +311,17 @@ def test_page_of_requests_marks_failures_and_folds_the_table_of_an_only_client()
     assert parts_of(play(ends, until=10.0)) == (
         ["web", "8", "2", "100 ms"],
         ["answer", "overview"],
-        ["analyses", "method", "clients", "events", "playback", "explore", "again"],
+        [
+            "anomalies",
+            "trends",
+            "correlations",
+            "method",
+            "clients",
+            "events",
+            "playback",
+            "explore",
+            "again",
+        ],
     )
 
 
@@ -329,7 +332,7 @@ def test_page_of_own_events_names_them_and_claims_no_success() -> None:
     assert parts_of(sim.recording) == (
         ["shop.sold", "1", "—", "1 s"],
         ["answer", "overview"],
-        ["analyses", "events", "again"],
+        ["anomalies", "trends", "correlations", "events", "again"],
     )
 
 

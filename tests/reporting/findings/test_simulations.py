@@ -2,10 +2,8 @@
 
 import itertools
 import re
-from types import SimpleNamespace
 
 import pytest
-from msgspec.structs import replace
 
 from foundation_lab import (
     Backend,
@@ -24,14 +22,13 @@ from foundation_lab import (
 from foundation_lab.recording.excerpt import excerpt
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.work.kinds import REQUESTS
-from foundation_lab.reporting import summarise
 from foundation_lab.reporting.findings import evidence, faults as report_data
 from foundation_lab.reporting.findings.components import other_trouble
 from foundation_lab.reporting.findings.evidence import Evidence
 from foundation_lab.reporting.findings.opening import answer, reasons
 from foundation_lab.reporting.findings.problems import problems_of
 from foundation_lab.telemetry import events as e
-from tests.reporting.pages import read_table, render
+from tests.reporting.pages import printed, read_table, render
 from tests.reporting.worlds import incident, play
 
 WINDOW = Window(start=20, duration=10)
@@ -77,7 +74,7 @@ def requests(durations):
 def test_the_answer_is_what_impact_measures():
     found, impact = answer_on(incident()), lab.impact(incident())
     assert found.is_trouble
-    assert (found.sentence, found.card.table) == (impact.headline, impact._card.table)
+    assert (found.card.headline, found.card.table) == (impact.headline, impact._card.table)
     reactions = dict(reasons(Evidence(incident())))["Reactions"]
     assert "`payments_retry` made 26 retries (baseline 3)" in reactions
     assert reactions in str(impact)
@@ -107,13 +104,13 @@ def test_a_notebook_shows_a_run_without_calling_its_function():
 def test_a_fault_without_an_effect_is_no_trouble():
     found = answer_of(shop(("spare", Outage(), WINDOW)))
     assert not found.is_trouble
-    assert found.sentence == "`spare` outage (20–30 s) hit no calls."
+    assert found.card.headline == "`spare` outage (20–30 s) hit no calls."
 
 
 def test_failures_stand_before_a_fault_that_did_not_cause_them():
     found = answer_of(shop(("spare", Outage(), WINDOW), error_rate=0.3))
     assert found.is_trouble
-    assert re.match(r"Even without faults, \d+ of 119 `web` requests failed", found.sentence)
+    assert re.match(r"Even without faults, \d+ of 119 `web` requests failed", found.card.headline)
 
 
 def test_without_a_counterfactual_failures_outside_a_fault_are_counted_apart():
@@ -128,7 +125,7 @@ def test_without_a_counterfactual_failures_outside_a_fault_are_counted_apart():
 def test_periods_are_compared_if_the_model_cannot_be_run_again():
     sim = shop(OUTAGE)()
     sim.run(until=60)
-    assert answer_on(sim.recording).text.endswith("its model cannot be run again.")
+    assert printed(answer_on(sim.recording).card).endswith("its model cannot be run again.")
 
 
 @pytest.mark.parametrize("limit", ["MOST_REPEATED_EVENTS", "MOST_REPEATED_WORK"])
@@ -138,7 +135,7 @@ def test_the_size_of_a_run_decides_whether_it_is_repeated(monkeypatch, limit):
     monkeypatch.setattr(report_data, limit, size)
     assert Evidence(run).faults.counterfactual
     monkeypatch.setattr(report_data, limit, size - 1)
-    assert answer_on(run).text.endswith("that would take long.")
+    assert printed(answer_on(run).card).endswith("that would take long.")
 
 
 def test_a_model_that_is_not_deterministic_is_not_compared_with_its_repeat():
@@ -151,14 +148,14 @@ def test_a_model_that_is_not_deterministic_is_not_compared_with_its_repeat():
         inject(sim, db, Outage(), when=WINDOW)
         return sim
 
-    assert answer_of(model).text.endswith("differs even before the first fault.")
+    assert printed(answer_of(model).card).endswith("differs even before the first fault.")
 
 
 def test_a_repeat_that_fails_does_not_cost_the_report():
     models = [shop(OUTAGE)]
     found = answer_of(lambda seed=1: models.pop()(seed))
     assert found.is_trouble
-    assert "a rerun failed with IndexError" in found.card.footer_line
+    assert "a rerun failed with IndexError" in printed(found.card)
 
 
 @pytest.mark.parametrize("seed", range(3))
@@ -168,13 +165,12 @@ def test_a_busy_queue_is_no_trouble(seed):
     sim.run(until=100)
     found = answer_on(sim.recording)
     assert not found.is_trouble
-    assert found.card.table == lab.percentiles(sim.recording)._card.table
 
 
 def test_a_slow_period_is_that_of_anomalies_and_no_trouble():
     run = requests([0.1] * 100 + [0.4] * 40 + [0.1] * 260)
     found = answer_on(run)
-    assert (found.sentence, found.is_trouble) == (lab.anomalies(run).headline, False)
+    assert (found.card.headline, found.is_trouble) == (lab.anomalies(run).headline, False)
 
 
 def test_a_steady_run_opens_with_its_percentiles():
@@ -210,14 +206,8 @@ def test_many_failing_streams_are_counted_after_the_worst_three():
 def test_requests_that_hang_are_trouble():
     found = answer_on(play([(float(n), e.request.Started("web")) for n in range(20)], until=30.0))
     assert found.is_trouble
-    assert found.sentence == "`web` requests stalled at 0 s."
+    assert found.card.headline == "`web` requests stalled at 0 s."
     assert found.card.findings == ["20 of 20 `web` requests never finished"]
-
-
-def test_a_missed_objective_is_trouble():
-    change = "objectives=[{client: shop, metric: p50, at_most: 0.001}]"
-    found = answer_on(lab.run("first_run", until=10, overrides=[change]))
-    assert found.sentence.startswith("The run missed 1 objective (p50 of shop")
 
 
 def test_excerpt_has_the_same_calls_and_parents_as_the_recording():
@@ -246,7 +236,7 @@ def test_a_long_run_is_explained_without_computing_all_its_calls(monkeypatch):
         dict(reasons(known))["Reactions"],
     )
     assert known.examples[0].spent == slowest
-    page = render(long, evidence=known)
+    page = render(long)
     assert "estimated from one request in 3." in page
     assert "Estimated from one request in 3." in page
     assert long._calls is None
@@ -275,15 +265,15 @@ def test_own_spans_that_never_end_are_trouble():
     sim.run(until=30)
     stall, stuck = problems_in(sim.recording)
     assert (stall.seconds, stuck.affected, stuck.total) == (2, 1, 3)
-    assert answer_on(sim.recording).sentence == "`shop.pack` events stalled at 2 s."
+    assert answer_on(sim.recording).card.headline == "`shop.pack` events stalled at 2 s."
 
 
 def test_a_run_without_work_does_not_claim_that_it_was_repeated():
     sim = Simulation(seed=1)
     inject(sim, Backend(sim, "db", service_time=1), Outage(), when=WINDOW)
     sim.run(until=60)
-    known, _summary = Evidence(sim.recording), summarise(sim.recording)
-    assert answer(known).text == (
+    known = Evidence(sim.recording)
+    assert printed(answer(known).card) == (
         "The run has no work that the `db` outage (20–30 s) could affect."
     )
 
@@ -297,9 +287,11 @@ def test_reasons_name_the_errors_and_one_slow_request():
 
 
 def test_run_without_ended_work_says_what_it_has():
-    assert answer_on(play([], until=1)).text.startswith("This recording has no requests, messages")
+    assert printed(answer_on(play([], until=1)).card).startswith(
+        "This recording has no requests, messages"
+    )
     found = answer_on(play([(0.99, e.request.Started("web"))], until=1))
-    assert (found.text, found.is_trouble) == ("No request ended in this recording.", False)
+    assert (printed(found.card), found.is_trouble) == ("No request ended in this recording.", False)
 
 
 def test_rise_of_other_work_is_named_with_its_kind():
@@ -307,31 +299,24 @@ def test_rise_of_other_work_is_named_with_its_kind():
     for number in range(400):
         sim.run(until=number + 3)
         sim.telemetry.emit("shop.sold", {"duration": 1 + number / 400}, {"outcome": "ok"})
-    assert answer_on(sim.recording).sentence == lab.trends(sim.recording).headline
+    assert answer_on(sim.recording).card.headline == lab.trends(sim.recording).headline
 
 
 def test_trouble_of_components_is_listed():
-    run = play([], until=1)
-    calm, each = summarise(run), SimpleNamespace
-
-    def trouble(**parts):
-        return other_trouble(Evidence(run), replace(calm, **parts))
-
-    assert trouble() == []
-    states = {"db": "down", "scaled_in": "down", "api": "up"}
-    assert trouble(
-        faults=[each(service="db"), each(service="api")],
-        services=[each(name=name, status=status) for name, status in states.items()],
-        breakers=[each(name="a", state="open"), each(name="b", state="closed")],
-        queues=[each(name="jobs", dead_lettered=5, dropped=1, redriven=2)],
-        alerts=[each()],
-        notifiers=[each(undelivered=2)],
-    ) == [
+    script = [
+        *((0, e.service.Started(name, "backend", f"backend:{name}:0")) for name in ("db", "old")),
+        *((0, e.service.Started(name, "circuit_breaker", f"breaker:{name}:0")) for name in "ab"),
+        (1, e.fault.Injected("db", "f1", "crash", {})),
+        *((1, e.service.Stopped(name, "backend", "killed")) for name in ("db", "old")),
+        (2, e.fault.Cleared("db", "f1", "crash", 1.0)),
+        (2, e.circuit_breaker.StateChange("a", "closed", "open", "odd")),
+        (3, e.alert.Firing("errors", "a1", "key", "critical", 1.0)),
+    ]
+    assert other_trouble(Evidence(play([], until=1))) == []
+    assert other_trouble(Evidence(play(script, until=4))) == [
         "the run ended with an open breaker (`a`)",
         "the run ended with `db` down",
-        "the queue `jobs` gave up on 4 messages",
-        "1 alert fired",
-        "2 notifications did not arrive",
+        "1 alert fired (errors at 3 s)",
     ]
 
 

@@ -6,7 +6,6 @@ import numpy as np
 import polars as pl
 import pytest
 from bs4 import BeautifulSoup
-from foundation_lab.reporting.documents.patterns import patterns
 
 from foundation_lab import (
     Backend,
@@ -29,8 +28,6 @@ from foundation_lab.reporting.findings.evidence import Evidence
 from foundation_lab.reporting.findings.opening import answer
 from tests.reporting.pages import render
 
-ANALYSES = (lab.percentiles, lab.trends, lab.correlations, lab.anomalies)
-
 
 def requests(shape, seed=1, service="api", count=4000):
     """Return requests of 600 s whose mean duration is 50 ms times `shape` of the elapsed share."""
@@ -41,18 +38,13 @@ def requests(shape, seed=1, service="api", count=4000):
     return pl.DataFrame(columns)
 
 
-def lines(evidence, *headings):
-    by_heading = dict(patterns(evidence))
-    return [by_heading[heading] for heading in headings]
-
-
-def column(card, heading):
-    return [row[card.table.headings.index(heading)] for row in card.table.rows]
+def column(result, name):
+    return result.frame[name].to_list()
 
 
 def findings(recording):
     evidence = Evidence(recording)
-    return answer(evidence), *lines(evidence, "Trend", "Correlations")
+    return answer(evidence), evidence.trends, evidence.correlations
 
 
 def of_rows(*frames):
@@ -61,7 +53,7 @@ def of_rows(*frames):
 
 def test_healthy_services_have_no_finding():
     found, *others = of_rows(requests(np.ones_like), requests(np.ones_like, 2, "db"))
-    assert found.sentence.startswith("Nothing unusual")
+    assert found.card.headline.startswith("Nothing unusual")
     assert {outcome for card in others for outcome in column(card, "outcome")} == {"not found"}
 
 
@@ -79,7 +71,7 @@ def test_noise_is_no_drift():
 def test_steady_rise_is_the_answer_and_no_period(shape):
     found, trend, _ = of_rows(requests(shape))
     assert found.is_trouble
-    assert found.sentence.startswith("Latency rose steadily from about")
+    assert found.card.headline.startswith("Latency rose steadily from about")
     assert column(trend, "shape") == ["gradual"]
 
 
@@ -88,15 +80,15 @@ def test_steady_rise_is_the_answer_and_no_period(shape):
 )
 def test_step_or_late_rise_is_a_period(shape):
     found, trend, _ = of_rows(requests(shape))
-    assert found.sentence.startswith("From ")
-    assert "rose" not in found.sentence
+    assert found.card.headline.startswith("From ")
+    assert "rose" not in found.card.headline
     assert column(trend, "outcome") == ["found"]
 
 
 def test_rise_and_passing_incident_are_both_in_the_answer():
     found, *_ = of_rows(requests(lambda t: (1 + t) * (1 + 9 * (abs(t - 0.35) < 0.05))))
-    assert "rose steadily" in found.sentence
-    assert found.sentence.startswith("From 1")
+    assert "rose steadily" in found.card.headline
+    assert found.card.headline.startswith("From 1")
 
 
 def test_short_burst_is_in_the_answer():
@@ -106,7 +98,7 @@ def test_short_burst_is_in_the_answer():
     slow = slow.with_columns(pl.col("time") + pl.col("duration") - rows["duration"])
     found, *_ = of_rows(slow)
     assert found.is_trouble
-    assert re.match(r"From (29|30)\d s to .*, requests were slower", found.sentence)
+    assert re.match(r"From (29|30)\d s to .*, requests were slower", found.card.headline)
 
 
 def test_slow_requests_that_end_together_are_in_the_answer():
@@ -114,7 +106,7 @@ def test_slow_requests_that_end_together_are_in_the_answer():
     duration = pl.when(is_in_burst).then(1.5).otherwise("duration")
     found, *_ = of_rows(requests(np.ones_like).with_columns(duration=duration))
     assert found.is_trouble
-    assert re.search(r"rom (29|30)\d s", found.sentence)
+    assert re.search(r"rom (29|30)\d s", found.card.headline)
 
 
 def test_only_services_that_share_their_course_are_named():
@@ -133,7 +125,7 @@ def test_the_queue_behind_a_caller_is_named():
     api.endpoint(lambda _request: db.request(), "get")
     Workload(sim, "users", poisson(10), lambda: api.request("get"))
     sim.run(until=100)
-    (correlations,) = lines(Evidence(sim.recording), "Correlations")
+    correlations = Evidence(sim.recording).correlations
     assert "`db` queue length" in correlations.headline
 
 
@@ -173,8 +165,8 @@ def test_a_trend_that_the_mix_of_clients_hides_is_named_with_its_client():
 
 def test_a_slowdown_that_recurs_is_counted_in_the_answer():
     found, *_ = of_rows(requests(lambda share: 1 + 9 * (abs(share * 6 % 1 - 0.5) < 0.06)))
-    assert "Also: this happened 6 times" in found.sentence
-    assert "other period" not in found.sentence
+    assert "Also: this happened 6 times" in found.card.headline
+    assert "other period" not in found.card.headline
 
 
 def test_slight_trend_of_a_simulation_is_a_finding_but_no_trouble():
@@ -191,7 +183,7 @@ def test_slight_trend_of_a_simulation_is_a_finding_but_no_trouble():
     assert plain(lab.trends(sim.recording).headline) in " ".join(
         page.find(id="answer").text.split()
     )
-    for analysis in ANALYSES:
+    for analysis in (lab.trends, lab.correlations, lab.anomalies):
         assert plain(analysis(sim.recording).headline) in " ".join(page.text.split())
 
 
@@ -203,17 +195,11 @@ def outage(start):
     return lab.run(sim, until=100)
 
 
-def test_the_findings_are_the_results_of_the_four_analyses():
-    run = outage(40)
-    shown = [card.text() for _, card in patterns(Evidence(run))]
-    assert shown == [str(analysis(run)) for analysis in ANALYSES]
-
-
 @pytest.mark.parametrize(("start", "part"), [(5, (0, 25)), (70, (57.5, 82.5)), (90, (75, 100))])
 def test_a_large_run_is_correlated_around_its_largest_anomaly(start, part):
     evidence = Evidence(outage(start))
     evidence.weight = 4
-    (card,) = lines(evidence, "Correlations")
-    assert column(card, "failures")[0] == str((evidence.requests["outcome"] != "ok").sum())
+    card = evidence.correlations
+    assert column(card, "failures")[0] == (evidence.requests["outcome"] != "ok").sum()
     stated = [float(number) for number in re.findall(r"([\d.]+) s", card.cautions[0])]
     assert stated == pytest.approx(part, abs=0.5)
