@@ -33,7 +33,7 @@ IN_UNIT_OF_METRIC: Final = (
 """The columns of a frame whose unit is that of their row's metric."""
 
 FRAME_UNITS: Final = {"s": SECONDS, "1/s": PER_SECOND, "%": SHARE, "": NUMBER}
-"""How a frame displays the values of a metric, by `Metric.unit`."""
+"""The unit of a frame's values, by `Metric.unit`."""
 
 _UNITS: Final[dict[str | None, str]] = {"time": SECONDS, "rate": PER_SECOND, "share": SHARE}
 
@@ -109,7 +109,7 @@ class Range(Cell):
 def unit_of(metric: Metric) -> str:
     """Return the unit of a metric in a table."""
     if metric.unit:
-        return SHARE if metric.unit == "%" else metric.unit
+        return FRAME_UNITS[metric.unit]
     if metric.is_measured or metric.kind == "events":  # a user's name says nothing about the unit
         return NUMBER
     return unit_of_name(metric.name)

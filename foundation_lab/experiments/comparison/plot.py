@@ -12,7 +12,7 @@ from foundation_lab.charts.shapes.lines import lines
 from foundation_lab.charts.shapes.scale import calls_for_logarithms
 from foundation_lab.errors import UnknownName
 from foundation_lab.experiments.bounds import figure_in
-from foundation_lab.experiments.comparison.cells import unit_of
+from foundation_lab.experiments.comparison.cells import FRAME_UNITS
 from foundation_lab.experiments.comparison.conclusion import listed
 from foundation_lab.experiments.comparison.objectives import targets_on
 from foundation_lab.experiments.comparison.parameters import (
@@ -207,8 +207,7 @@ class Estimates:
 
     def __init__(self, metric: Metric, results: Results, options: Options) -> None:
         self.metric, label = metric, options.label(metric.name)
-        unit = unit_of(metric) if metric.unit else NUMBER
-        self.quantity, self.unit = _name_and_unit(title_of(metric), label, unit)
+        self.quantity, self.unit = _name_and_unit(title_of(metric), label, FRAME_UNITS[metric.unit])
         found = [metric.estimate(runs.finished, options.confidence) for runs in results.runs]
         # Bounds have no point to draw, and would only stretch the axis.
         self.found = [Interval() if each.estimate is None else each for each in found]

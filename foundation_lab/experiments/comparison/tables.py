@@ -55,12 +55,16 @@ _PERCENTILES: Final = {name: name for name in ("p50", "p95", "p99")}
 def for_notebook(results: Results) -> list[Block]:
     """Return the cards of a sweep. Its other tables are folded, unless they are essential."""
     cards, details = results._cards, details_of(results)
-    lacks_requested = bool(results.chosen) and len(results.metrics()) > MOST_COLUMNS
-    if lacks_requested or results.trusts:  # a forecast needs its range
+    if are_details_essential(results):
         return [*blocks_of(cards), *details]
     if results.chosen and is_tested(results):  # a PDF omits the folded tables
         cards = cards_of(results, results._findings, with_intervals=True)
     return [*blocks_of(cards), Section(ALL_METRICS, details, is_folded=True)]
+
+
+def are_details_essential(results: Results) -> bool:
+    """Return whether the cards lack a requested metric, or the range of a forecast."""
+    return bool(results.trusts) or (bool(results.chosen) and len(results.metrics()) > MOST_COLUMNS)
 
 
 def for_terminal(results: Results, names: Sequence[str] = ()) -> list[Block]:

@@ -45,7 +45,11 @@ def successes_over_time(results: Results, client: str | None) -> Chart | None:
     rows = []
     for label, of_seeds in series.items():
         spans = [Span(*fault) for fault in kept[label][0].faults]
-        rows.append(Row(label, [Panel("", PER_SECOND, [_curve(of_seeds)], spans=spans, floor=top)]))
+        curves = [_curve(of_seeds)]
+        panel = Panel(
+            "", PER_SECOND, curves, quantity="successful requests", spans=spans, floor=top
+        )
+        rows.append(Row(label, [panel]))
     write = Formatter()
     return grid(_TITLE, time_of(write, period), period, rows, write, notes=notes)
 
@@ -53,11 +57,4 @@ def successes_over_time(results: Results, client: str | None) -> Chart | None:
 def _curve(of_seeds: list[TimeSeries]) -> Curve:
     low, median, high = np.quantile([each.throughput for each in of_seeds], [0, 0.5, 1], axis=0)
     band, windows = (low, high) if of_seeds[1:] else None, of_seeds[0]
-    return Curve(
-        "successful requests",
-        windows.starts,
-        median,
-        ends=windows.ends,
-        interval=band,
-        colour=GREEN,
-    )
+    return Curve("", windows.starts, median, ends=windows.ends, interval=band, colour=GREEN)

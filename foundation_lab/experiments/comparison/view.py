@@ -115,23 +115,22 @@ class SweepView(Result):
         return self._plot
 
     def _blocks(self) -> list[Block]:
-        details = tables.details_of(self._results, self._tabulated)
+        figures = self._figures(with_plot=not self._is_large_grid)
+        is_folded = not tables.are_details_essential(self._results)
         return [
             self._verdict(""),
-            *self._figures(with_plot=not self._is_large_grid),
-            Section(tables.ALL_METRICS, details, is_folded=True),
+            *figures,
+            replace(self._details("intervals"), is_folded=is_folded),
         ]
 
     def _report(self) -> list[Section]:
-        figures = list(self._figures(with_plot=True))
+        sections, details = [self._verdict("Verdict")], self._details("settings")
         if (objectives := self._results._objectives).targets:
-            figures.insert(0, Figure(partial(objective_chart, objectives, is_whole=True)))
-        details = tables.details_of(self._results, self._tabulated, sheet="settings")
-        return [
-            self._verdict("Verdict"),
-            Section("", figures, anchor="view"),
-            Section("All metrics", details, anchor="metrics"),
-        ]
+            chart = Figure(partial(objective_chart, objectives, is_whole=True))
+            sections.append(Section("", [chart], anchor="objectives"))
+        if not tables.are_details_essential(self._results):
+            details = Section("Appendix", [details], anchor="appendix", is_folded=True)
+        return [*sections, *self._figures(with_plot=True), details]
 
     @cached_property
     def _plot(self) -> Chart:
@@ -152,19 +151,28 @@ class SweepView(Result):
         blocks, is_bad = tables.blocks_of(self._cards), is_trouble(self._results, self._main)
         return Section(title, blocks, anchor="answer", tone="bad" if is_bad else "neutral")
 
-    def _figures(self, *, with_plot: bool) -> Iterator[Block]:
-        """Yield the charts and the sliders, and what the labels of the settings leave unsaid."""
-        results = self._results
+    def _figures(self, *, with_plot: bool) -> Iterator[Section]:
+        """Yield the charts and the sliders. Each has a section, which a printer keeps whole."""
+        results, grid = self._results, self._grid
+        yield Section("", [_variants(results)], anchor="variants")
         if with_plot and self._has_parameters:
-            yield Figure(lambda: self._plot if self._plot.marks else None)
-        if self._grid is not None and len(results.runs) <= MOST_SETTINGS:
-            yield Figure(partial(sliders, self._grid, results, self._columns))
-        elif self._grid is not None:
-            yield Paragraph([f"sliders need at most {MOST_SETTINGS} settings"], Role.FOOTER)
-        if self._grid is None or len(results.runs) <= _SMALL_GRID:
-            yield Figure(partial(successes_over_time, results, self._client))
-        yield _variants(results)
-        yield Paragraph([_on_fixed_arguments(results)], Role.FOOTER)
+            plot = Figure(lambda: self._plot if self._plot.marks else None)
+            yield Section("", [plot], anchor="plot")
+        if grid is not None:
+            controls: Block = Figure(partial(sliders, grid, results, self._columns))
+            if len(results.runs) > MOST_SETTINGS:
+                controls = Paragraph(
+                    [f"sliders need at most {MOST_SETTINGS} settings"], Role.FOOTER
+                )
+            yield Section("", [controls], anchor="sliders")
+        if grid is None or len(results.runs) <= _SMALL_GRID:
+            over_time = Figure(partial(successes_over_time, results, self._client))
+            yield Section("", [over_time], anchor="over-time")
+
+    def _details(self, sheet: str) -> Section:
+        fixed = Paragraph([_on_fixed_arguments(self._results)], Role.FOOTER)
+        blocks = [*tables.details_of(self._results, self._tabulated, sheet), fixed]
+        return Section(tables.ALL_METRICS, blocks, anchor="metrics")
 
 
 def _variants(results: Results) -> Table:
