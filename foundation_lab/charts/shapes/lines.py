@@ -9,7 +9,7 @@ from functools import partial
 from itertools import pairwise
 from typing import TYPE_CHECKING, Any, Final
 
-from foundation_lab.charts.drawing.canvas import Canvas, empty_chart
+from foundation_lab.charts.drawing.canvas import MAX_POINTS, Canvas, empty_chart
 from foundation_lab.charts.drawing.chart import USUAL_MARGINS, Axis
 from foundation_lab.charts.drawing.marks import Label, Position, Rule, Share, period, vertical_rule
 from foundation_lab.charts.drawing.texts import text_width
@@ -87,6 +87,7 @@ def lines(
         horizontal,
         headings=[panel.heading for panel in panels],
         panel_height=max(panel_height(len(panels)), *(int(text_width(y.title)) for y in axes)),
+        most_points=MAX_POINTS if is_over_time else None,  # every estimate took runs to make
     )
     for number, (panel, scale, axis) in enumerate(zip(panels, scales, axes, strict=True)):
         canvas.set_axes(number, y=axis)
