@@ -76,7 +76,8 @@ class Ranking:
 
     def _first_in_windows(self, rows: Numbers, merged: int = 1) -> Numbers:
         """Return the first of some rows in each group of `merged` windows."""
-        return rows[pl.Series(self._window[rows] // merged).is_first_distinct().to_numpy()]
+        is_first = pl.Series(self._window[rows] // merged).is_first_distinct()
+        return np.asarray(rows[is_first.to_numpy()])
 
 
 def distinct(*parts: Numbers) -> Numbers:

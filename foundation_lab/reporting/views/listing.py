@@ -210,7 +210,7 @@ def _waterfall(recording: Recording, example: Example) -> _Waterfall:
     def position(time: float) -> int:
         return round(_WHOLE * min(max((time - axis.begin) / (axis.length or 1), 0), 1))
 
-    calls = []
+    calls: list[tuple[int, tuple[int | str, ...]]] = []
     for leg, depth, rank in rows_of(trace, _MOST_CALLS):
         bars = [position(leg.start), max(position(leg.end) - position(leg.start), 0)]
         for start, end in leg.critical:

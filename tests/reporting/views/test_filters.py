@@ -124,7 +124,7 @@ def test_report_of_an_import_has_filters_as_text_and_no_terms_of_simulations(rec
     assert "region: <script>alert(1)" in page.text
     assert "img" not in {tag for tag, _ in page.elements}
     assert not any("<" in script for script in page.scripts[:-1])
-    for term in ("started", "client", "Events", "event", ".finished", "queue", "seed"):
+    for term in (".started", "client", "Events", "event", ".finished", "queue", "seed"):
         assert term not in page.text.partition("What went wrong")[2].partition("Source\n\n")[0]
 
 

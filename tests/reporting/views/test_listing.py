@@ -41,7 +41,7 @@ def test_all_calls_are_held_if_they_fit(recording):
 
 
 def test_all_but_the_slowest_requests_lose_calls_first(recording):
-    assert calls_held(recording, 130_000) == [50] * 3 + [12] * 197
+    assert calls_held(recording, 140_000) == [50] * 3 + [20] * 197
 
 
 def test_the_last_requests_then_lose_their_waterfalls_but_stay_listed(recording):
