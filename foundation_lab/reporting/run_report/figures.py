@@ -78,7 +78,8 @@ def request_explorer(request: Request) -> Iterator[Section]:
     from foundation_lab.reporting.views.latencies import explorer_in_report
 
     if not request.evidence.requests.is_empty():
-        yield _of_view("explore", "Request explorer", explorer_in_report(request.evidence))
+        view = explorer_in_report(request.evidence, request.overview)
+        yield _of_view("explore", "Request explorer", view)
 
 
 def example_session(request: Request) -> Iterator[Section]:
@@ -102,7 +103,7 @@ def _of_components(request: Request) -> Iterator[Section]:
         yield _of_chart(name.replace("_", "-"), charts[name], request)
 
 
-def _of_view(anchor: str, title: str, view: Graphic) -> Section:
+def _of_view(anchor: str, title: str, view: Chart | Graphic) -> Section:
     return Section(title, [Figure(lambda: view)], anchor=anchor)
 
 

@@ -14,6 +14,8 @@ import polars as pl
 
 from foundation_lab import analytics
 from foundation_lab.analytics.calls.recordings import Calls, as_recording
+from foundation_lab.analytics.overview.kinds import STREAM
+from foundation_lab.analytics.overview.result import Overview
 from foundation_lab.analytics.streams.ledger import items_of
 from foundation_lab.analytics.traces.requests import examples_of
 from foundation_lab.charts.drawing.scales import Numbers, Scale, Tick
@@ -160,8 +162,11 @@ def explore(recording: Calls | str | Path, requests: int = EXAMPLES) -> View:
     return view
 
 
-def explorer_in_report(evidence: Evidence, named: Collection[str] = ()) -> View:
-    """Return the list of `explore`, with the requests whose ids the overview has `named`."""
+def explorer_in_report(evidence: Evidence, overview: Overview | None) -> View:
+    """Return the list of `explore`, with each request that a click on the overview leads to."""
+    streams = [] if overview is None else overview._runs.rows(STREAM)
+    details = filter(None, (track.details for _, track in streams))
+    named = [request.id for each in details for request in each.slowest.values()]
     recording, rows, is_large = evidence.recording, evidence.requests, evidence.weight > 1
     code = code_by_digest(recording)
     filters = Filters() if is_large else filters_of(recording, rows, code)._replace(note="")

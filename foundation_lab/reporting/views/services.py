@@ -82,6 +82,9 @@ _GAP: Final = 36
 _MOST_COLUMNS: Final = 5
 """More layers side by side would shrink the text too much, so they run from top to bottom."""
 
+_LEAST_SCALE: Final = 0.8
+"""On a phone, the map scrolls rather than shrink further."""
+
 _UNCONNECTED_COLUMNS: Final = 4
 """Boxes without arrows form rows of this many, which fit the width of a picture."""
 
@@ -460,9 +463,9 @@ def _map(
 
     outer_width = width + 2 * _OUTLINE
     picture = (
-        f'<svg class="map" viewBox="-{_OUTLINE} 0 {outer_width} {height}" '
-        f'style="max-width:{outer_width}px" '
-        f'role="group" aria-label="map of services">{shapes}</svg>'
+        f'<div class="services"><svg class="map" viewBox="-{_OUTLINE} 0 {outer_width} {height}" '
+        f'style="max-width:{outer_width}px;--least:{_LEAST_SCALE * outer_width:.0f}px" '
+        f'role="group" aria-label="map of services">{shapes}</svg></div>'
     )
     shrinking = min(1, (PICTURE_WIDTH - _PADDING) / width)
     return picture, int(height * shrinking)

@@ -17,6 +17,9 @@ pytestmark = NEEDS_CHROMIUM
 
 CLICK = """(id) => document.querySelector(".fl-page").dispatchEvent(
   new CustomEvent("fl-request", {detail: {id}}))"""
+IS_IN_SIGHT = "(e) => Math.floor(e.getBoundingClientRect().top / innerHeight) === 0"
+    "(e) => e.getBoundingClientRect().top >= 0 && e.getBoundingClientRect().top < innerHeight"
+)
 
 
 @pytest.fixture(scope="module")
@@ -70,8 +73,8 @@ def test_report_opens_the_slowest_request_of_any_window_of_any_stream(page, paym
     slowest = successes.with_columns(window).unique(["client", "window"], keep="last")
     for name in slowest["correlation_id"]:
         page.evaluate(CLICK, name)
-        assert page.evaluate("document.querySelector('.pinned .call') !== null"), name
-    pinned = page.locator(".pinned")
+        assert page.evaluate("document.querySelector('.requested .call') !== null"), name
+    pinned = page.locator(".requested")
     assert 0 <= pinned.bounding_box()["y"] < page.viewport_size["height"]
     figure = pasted(pinned.locator(".code").input_value())
     assert pinned.locator("summary b").inner_text() in figure.layout.title.text
@@ -80,12 +83,23 @@ def test_report_opens_the_slowest_request_of_any_window_of_any_stream(page, paym
     assert report.stat().st_size < 450_000
 
 
+@pytest.mark.parametrize("width", [1200, 390])
+def test_click_on_a_latency_spike_opens_its_waterfall(page, payments, report, width):
+    page.set_viewport_size({"width": width, "height": 800})
+    page.goto(report.as_uri())
+    panel = page.locator("#overview .panel:below(:text('p99 and p50'))").first
+    panel.click(position={"x": 0.47 * panel.bounding_box()["width"], "y": 10})
+    slowest = payments.requests.sort("duration")["correlation_id"][-1]
+    assert slowest in page.locator(".requested").inner_text()
+    page.wait_for_function(IS_IN_SIGHT, arg=page.locator(".requested .call").first.element_handle())
+
+
 def test_request_that_a_report_lacks_has_code_that_draws_it(page, payments, report):
     page.goto(report.as_uri())
     fastest = payments.requests.sort("duration").filter(outcome="ok")["correlation_id"][0]
     page.evaluate(CLICK, fastest)
-    assert page.locator(".pinned .call").count() == 0
-    drawn = pasted(page.locator(".pinned .code").input_value())
+    assert page.locator(".requested .call").count() == 0
+    drawn = pasted(page.locator(".requested .code").input_value())
     assert drawn.to_json() == lab.plot(payments, request=fastest).to_json()
 
 

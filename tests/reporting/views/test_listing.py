@@ -3,9 +3,20 @@
 import polars as pl
 import pytest
 
-from foundation_lab import analytics, formats
+from foundation_lab import (
+    Backend,
+    Simulation,
+    Workload,
+    analytics,
+    constant_rate,
+    distributions,
+    formats,
+)
+from foundation_lab.analytics.overview.api import overview_of_run
 from foundation_lab.analytics.traces.requests import examples_of
 from foundation_lab.charts.page.graphic import output_bytes
+from foundation_lab.reporting.findings.evidence import Evidence
+from foundation_lab.reporting.views.latencies import explorer_in_report
 from foundation_lab.reporting.views.listing import listing
 from tests.reporting.worlds import incident
 
@@ -55,3 +66,19 @@ def test_requests_of_a_large_recording_are_found_in_an_excerpt():
     assert [(each.spent, len(each.calls)) for each in part] == [
         (each.spent, len(each.calls)) for each in whole
     ]
+
+
+def test_report_has_the_waterfall_of_every_request_that_its_overview_names():
+    sim = Simulation(seed=3)
+    db = Backend(sim, "db", concurrency=99, service_time=distributions.exponential(0.05))
+    for number in range(12):
+        Workload(sim, f"client{number}", constant_rate(3), db.request)
+    sim.run(until=70)
+    known = Evidence(sim.recording)
+    known.weight = 2  # so that it has no filters, whose requests would be much the same
+    overview = overview_of_run(sim.recording)
+    named = {each.id for mark in overview._chart().marks for each in mark.requests if each}
+    data = explorer_in_report(known, overview).data
+    held = zip(data["requests"], data["waterfalls"], strict=True)
+    assert len(named) > 12 * 30
+    assert named <= {request[0] for request, waterfall in held if waterfall}

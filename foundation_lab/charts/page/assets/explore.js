@@ -173,17 +173,17 @@ function explore(view, data) {
   select(0, count - 1);
 
   // A click in a chart opens its request at the top of the list, until the selection changes.
-  let pinned;
+  let requested;
   pageOf(view).addEventListener("fl-request", ({ detail: { id } }) => {
     select(+from.value, +to.value);
-    pinned?.classList.remove("pinned");
+    requested?.classList.remove("requested");
     const absent = () => element("div", {}, element("p", {}, `The request ${id} is not in this page. This line draws it:`), codeLine(data, id));
-    pinned = requests.find((request) => request.id === id)?.row(true) ?? absent();
-    pinned.classList.add("pinned");
-    heading.after(pinned);
+    requested = requests.find((request) => request.id === id)?.row(true) ?? absent();
+    requested.classList.add("requested");
+    heading.after(requested);
     for (let fold = list.closest("details"); fold; fold = fold.parentElement.closest("details")) fold.open = true;
-    pinned.querySelector("summary, input").focus({ preventScroll: true });
-    pinned.scrollIntoView({ block: pinned.offsetHeight < innerHeight ? "center" : "start" });
+    requested.querySelector("summary, input").focus({ preventScroll: true });
+    requested.scrollIntoView({ block: requested.offsetHeight < innerHeight ? "center" : "start" });
   });
 }
 
