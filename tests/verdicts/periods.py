@@ -35,4 +35,4 @@ def assert_shows(table, numbers):
             if number is None:  # it is undefined, or has bounds
                 assert text in {"—", "unknown"} or "–" in text or text.startswith("at least"), text
             else:
-                assert Figure(kind, text).fits(number)
+                assert Figure(kind, text.removesuffix("/s")).fits(number)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from foundation_lab.analytics.objectives.display import headline_of
 from foundation_lab.analytics.objectives.error_budget import (
@@ -51,14 +51,6 @@ _OF_BUDGETS: Final = {
 }
 
 
-class MeasuredFaults(Protocol):
-    """The data of the fault table, which the error budget shares."""
-
-    @property
-    def splits(self) -> Mapping[Verdict, Split]:
-        """The split of each error budget."""
-
-
 class VerdictTable(NamedTuple):
     """The verdicts of a run, formatted for display."""
 
@@ -66,13 +58,12 @@ class VerdictTable(NamedTuple):
     all_met: bool
 
 
-def verdict_table(run: Recording, faults: MeasuredFaults | None = None) -> VerdictTable | None:
-    """Return the verdicts of a run, if it has objectives. `faults` splits the error budgets."""
+def verdict_table(run: Recording, splits: Mapping[Verdict, Split] = {}) -> VerdictTable | None:
+    """Return the verdicts of a run, if it has objectives. `splits` come from reruns."""
     declared = objectives_in(run.facts)
     if not declared:
         return None
     verdicts = objectives(run)
-    splits = {} if faults is None else faults.splits
     doubts = dict.fromkeys(filter(None, (doubt_on(run, objective) for objective in declared)))
     others = [*on_limits_beyond_the_run(run, declared), *on_unnamed_work(run, declared)]
     return table_of(verdicts, run.clock, splits, [*doubts, *others])
@@ -84,18 +75,43 @@ def table_of(
     splits: Mapping[Verdict, Split] = {},
     cautions: Sequence[str] = (),
 ) -> VerdictTable:
-    """Lay out some verdicts. Columns that would be empty are left out."""
+    """Return the card of some verdicts."""
     clock = clock or Clock()
-    checks = [check_of(verdict, clock) for verdict in verdicts]
     undecided = (verdict for verdict in verdicts if verdict.undecided)
     reasons = [f"no verdict on {label_of(each, clock)}: {each.undecided}" for each in undecided]
     keys = (names.split(each.name)[1] for each in verdicts if not each.quantity)
     has_latency = any(names.quantile_of(key) is not None for key in keys)
     footer = ["latency excludes failures"] * has_latency + list(_notes_on_splits(splits))
     cautions = [*dict.fromkeys([*reasons, *on_directions(verdicts)]), *cautions]
+    checks = [check_of(verdict, clock) for verdict in verdicts]
     headline = headline_of(ObjectiveTable([Setting("", [checks])]))
-    card = Card(headline, _table(verdicts, checks, clock, splits), footer, cautions)
+    card = Card(headline, table_of_verdicts(verdicts, clock, splits), footer, cautions)
     return VerdictTable(card, all(verdict.met for verdict in verdicts))
+
+
+def table_of_verdicts(
+    verdicts: Sequence[Verdict], clock: Clock, splits: Mapping[Verdict, Split] = {}
+) -> Table:
+    """Return a row for each objective. A workbook also has the limits as numbers."""
+    units = [UNITS[each.unit] for each in verdicts]
+    observed = [
+        replace(check_of(verdict), bounds=verdict.bounds or None)  # also if they leave no verdict
+        for verdict in verdicts
+    ]
+    columns = [
+        Column("objective", [Phrase(plain(label_of(each, clock))) for each in verdicts], TEXT),
+        Column("observed", observed, units),
+        Column("verdict", [(str if each.met else Strong)(each.verdict) for each in verdicts], TEXT),
+        Column("at least", [each.at_least for each in verdicts], units, is_displayed=False),
+        Column("at most", [each.at_most for each in verdicts], units, is_displayed=False),
+        Column("reason", [each.undecided for each in verdicts], TEXT, is_displayed=False),
+    ]
+    if any(used := [_Used(each) if each else "" for each in map(budget_of, verdicts)]):
+        columns.append(Column("error budget used", used, SHARE))
+    if any(by_fault := [_charges(each, splits.get(each), clock) for each in verdicts]):
+        columns.append(Column("by fault", by_fault, TEXT))
+    write = Formatter(clock, any(each.in_model_time is True for each in verdicts))
+    return Table(columns, write, name="objectives")
 
 
 def on_directions(
@@ -154,34 +170,6 @@ class _Used(Cell):
 
     def parts(self) -> dict[str, Any]:
         return {"": self.budget.used(self.budget.bad)}
-
-
-def _table(
-    verdicts: Sequence[Verdict],
-    checks: Sequence[Check],
-    clock: Clock,
-    splits: Mapping[Verdict, Split],
-) -> Table:
-    """Return a row for each objective. A workbook also has the limits as numbers."""
-    units = [UNITS[each.unit] for each in verdicts]
-    observed = [
-        replace(check, bounds=verdict.bounds or None)  # also those that leave no verdict
-        for verdict, check in zip(verdicts, checks, strict=True)
-    ]
-    columns = [
-        Column("objective", [Phrase(plain(label_of(each, clock))) for each in verdicts], TEXT),
-        Column("observed", observed, units),
-        Column("verdict", [(str if each.met else Strong)(each.verdict) for each in verdicts], TEXT),
-        Column("at least", [each.at_least for each in verdicts], units, is_displayed=False),
-        Column("at most", [each.at_most for each in verdicts], units, is_displayed=False),
-        Column("reason", [each.undecided for each in verdicts], TEXT, is_displayed=False),
-    ]
-    if any(used := [_Used(each) if each else "" for each in map(budget_of, verdicts)]):
-        columns.append(Column("error budget used", used, SHARE))
-    if any(by_fault := [_charges(each, splits.get(each), clock) for each in verdicts]):
-        columns.append(Column("by fault", by_fault, TEXT))
-    write = Formatter(clock, any(each.in_model_time is True for each in verdicts))
-    return Table(columns, write, name="objectives")
 
 
 def _charges(verdict: Verdict, split: Split | None, clock: Clock) -> str:

@@ -9,7 +9,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from foundation_lab.analytics.description import Description, tabulate
-from foundation_lab.analytics.objectives.run_verdicts import budget_table, table_of
+from foundation_lab.analytics.objectives.run_verdicts import budget_table, table_of_verdicts
 from foundation_lab.analytics.objectives.verdicts import objectives
 from foundation_lab.analytics.run_tables import agents, imports, incidents, periods, simpy_models
 from foundation_lab.analytics.run_tables.failures import Failure, failures
@@ -46,7 +46,6 @@ _SHEETS: Final = {
     "timings": "durations",
     "failures": "errors",
     "protocols": "sessions",
-    "error_budget": "error budget",
 }
 """The tables whose sheet in a workbook has another name."""
 
@@ -76,7 +75,7 @@ def table_named(recording: Recording, name: str) -> Table:
         table = imports.without_outcomes(table)
     if has_unknown_unit(recording) and any(each.unit == SECONDS for each in table.columns):
         table = replace(table, notes=[simpy_models.OWN_UNIT, *table.notes])
-    return replace(table, name=_SHEETS.get(name, name))
+    return replace(table, name=table.name or _SHEETS.get(name, name))
 
 
 def title_of(recording: Recording, name: str) -> str:
@@ -122,7 +121,7 @@ PLAIN_SOURCES: Final = {
 
 
 def _objectives(recording: Recording) -> Table:
-    return table_of(objectives(recording), recording.clock).card.table
+    return table_of_verdicts(objectives(recording), recording.clock)
 
 
 def _clients(recording: Recording) -> Table:

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections import Counter
 from typing import TYPE_CHECKING, Final
 
-from foundation_lab.analytics.calls import agent_findings
 from foundation_lab.analytics.run_tables import incidents
 from foundation_lab.analytics.run_tables.measures import summaries
 from foundation_lab.analytics.run_tables.services.hosts import Server
@@ -13,6 +12,7 @@ from foundation_lab.analytics.run_tables.services.limits import Queue
 from foundation_lab.analytics.run_tables.services.wrappers import Breaker
 from foundation_lab.prose import code
 from foundation_lab.recording.work.kinds import MESSAGES
+from foundation_lab.reporting.findings import agents
 from foundation_lab.reporting.findings.wording import LISTED, Line, listed
 from foundation_lab.telemetry.events import custom_service, queue
 from foundation_lab.units.formatting import count_text
@@ -41,7 +41,7 @@ def other_trouble(evidence: Evidence, stated: Collection[str] = ()) -> list[str]
     `stated` names the kinds of work whose losses the key findings already describe.
     """
     run = evidence.recording
-    found = agent_findings.trouble(run, stated)
+    found = agents.trouble(run, stated)
     if still_open := [each.name for each in summaries(run, Breaker) if each.state == "open"]:
         found.append(f"the run ended with an open breaker ({_names(still_open)})")
     # A service may be down after scaling in, and a fault that is still on is in the fault table.

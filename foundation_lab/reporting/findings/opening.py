@@ -6,12 +6,11 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
-from foundation_lab.analytics.calls import agent_findings
 from foundation_lab.prose import statement_of
 from foundation_lab.recording.advisories import advisories_on
 from foundation_lab.recording.failures.cautions import cautions_on_failures
 from foundation_lab.recording.missing_data import gaps_in
-from foundation_lab.reporting.findings import simulations
+from foundation_lab.reporting.findings import agents, simulations
 from foundation_lab.reporting.findings.components import busy_workers
 
 if TYPE_CHECKING:
@@ -49,7 +48,7 @@ def reasons(evidence: Evidence) -> list[Line]:
         lines = imports.reasons(evidence)
     else:
         lines = simulations.reasons(evidence)
-    return [*lines, *busy_workers(run), *agent_findings.reasons(run)]
+    return [*lines, *busy_workers(run), *agents.reasons(run)]
 
 
 def is_minor(heading: str, run: Recording) -> bool:

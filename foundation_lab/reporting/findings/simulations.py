@@ -10,7 +10,6 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
 from foundation_lab.analytics.analyses import slow_spans
-from foundation_lab.analytics.calls.agent_findings import ended_twice, unannounced
 from foundation_lab.analytics.calls.idle_agents import silence
 from foundation_lab.analytics.explore.journey_cautions import cautions_on_journeys
 from foundation_lab.analytics.objectives.judge import TOO_LONG
@@ -29,6 +28,7 @@ from foundation_lab.recording.schema import COUNTEREXAMPLE
 from foundation_lab.recording.time_units import formatter_of
 from foundation_lab.recording.work.kinds import REQUESTS, main_work
 from foundation_lab.reporting.findings import changes, components
+from foundation_lab.reporting.findings.agents import ended_twice, unannounced
 from foundation_lab.reporting.findings.problems import (
     Problem,
     batch_queues,

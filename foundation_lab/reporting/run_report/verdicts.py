@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 def objectives(request: Request) -> Iterator[Section]:
     """Yield the verdicts and the error budgets, if the run has objectives."""
-    if verdicts := verdict_table(request.run, request.evidence.faults):
+    if verdicts := verdict_table(request.run, request.evidence.faults.splits):
         title = "Service level objectives" if request.medium in Medium.FILES else ""
         tone: Literal["good", "bad"] = "good" if verdicts.all_met else "bad"
         yield Section(title, verdicts.card.blocks(), anchor="objectives", tone=tone)

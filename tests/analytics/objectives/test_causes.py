@@ -103,13 +103,19 @@ def test_a_report_uses_its_rerun_for_waits_too(flooded):
 def test_only_a_rerun_names_a_cause(may_rerun):
     run = run_with(("db", 40, 10))
     faults = Evidence(run, may_call_function=may_rerun).faults
-    assert ("by fault" in verdict_table(run, faults).card.table.layout().headings) == may_rerun
+    assert (
+        "by fault" in verdict_table(run, faults.splits).card.table.layout().headings
+    ) == may_rerun
     assert len(budget_table(run, faults.splits)) == (3 if may_rerun else 1)
 
 
 def test_a_negative_remainder_is_displayed_with_its_sign():
     run = run_with(("db", 20, 100), ("auth", 50, 20), has_spare=True)
-    (row,) = verdict_table(run, Evidence(run, may_call_function=True).faults).card.table.rows
+    (row,) = (
+        verdict_table(run, Evidence(run, may_call_function=True).faults.splits)
+        .card.table.layout()
+        .rows
+    )
     assert row[-1] == "db outage: 1,000 %; auth outage: 1,000 %; joint: -1,000 %"
 
 

@@ -44,7 +44,7 @@ def test_a_fault_may_fill_the_run():
 
 def test_the_shares_add_up_to_the_budget_used():
     run = run_with((120.5, 30))
-    verdicts = verdict_table(run, Evidence(run, may_call_function=True).faults)
+    verdicts = verdict_table(run, Evidence(run, may_call_function=True).faults.splits)
     assert not verdicts.all_met
     assert verdicts.card.table.layout().rows[1][1:] == [
         "59.5 %",

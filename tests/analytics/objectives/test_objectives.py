@@ -83,7 +83,7 @@ def test_report_names_the_most_frequent_error(path: Path) -> None:
     page = render(lab.run(path, overrides=[outages((0, 200))]))
     assert re.search(r"ServiceDown at \w+ \(\d+\)", BeautifulSoup(page, "html.parser").text)
     assert read_table(page, "overview")[0]["error rate"].startswith("100 %")
-    assert "foundation.request.finished" in [row["event"] for row in read_table(page, "errors")]
+    assert "request.finished" in [row["event"] for row in read_table(page, "errors")]
     assert "<td>foundation." not in page
 
 

@@ -19,7 +19,7 @@ from foundation_lab.agents.protocols import (
     MajorityVote,
     TwoPhaseCommit,
 )
-from foundation_lab.analytics.calls.agent_findings import trouble
+from foundation_lab.reporting.findings.agents import trouble
 from foundation_lab.reporting.findings.evidence import Evidence
 from foundation_lab.reporting.findings.opening import answer
 from foundation_lab.scenario.build import build as build_scenario
