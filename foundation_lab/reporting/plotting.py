@@ -36,7 +36,7 @@ from foundation_lab.recording import dataframes
 from foundation_lab.recording.overview import text_of_sample_rate
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.work.kinds import REQUESTS, main_work
-from foundation_lab.reporting.recording_charts.comparison import comparison
+from foundation_lab.reporting.over_time.requests import comparison
 from foundation_lab.telemetry import events
 
 

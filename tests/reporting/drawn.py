@@ -12,7 +12,7 @@ import numpy as np
 
 from foundation_lab.charts.page.graphic import graphic_of
 from foundation_lab.charts.svg.page import picture
-from foundation_lab.reporting.recording_charts import in_report
+from foundation_lab.reporting.over_time import in_report
 
 CHARTS = ["latency", "throughput", "event_rates", *in_report.CHARTS]
 """The names of the charts that need only a recording."""

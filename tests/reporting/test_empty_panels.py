@@ -4,7 +4,7 @@ import pytest
 
 import foundation_lab as fl
 from foundation_lab.reporting import charts
-from foundation_lab.reporting.recording_charts.in_report import charts_in_report
+from foundation_lab.reporting.over_time.in_report import charts_in_report
 
 
 @pytest.mark.parametrize(("workers", "panels"), [(1, 3), (9, 1), (None, 0)])

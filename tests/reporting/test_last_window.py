@@ -3,8 +3,8 @@
 import numpy as np
 import pytest
 
-from foundation_lab.reporting.recording_charts.comparison import comparison
-from foundation_lab.reporting.recording_charts.line_charts import event_rates, throughput
+from foundation_lab.reporting.over_time.metrics import event_rates
+from foundation_lab.reporting.over_time.requests import comparison, throughput
 from foundation_lab.telemetry import events as e
 from tests.reporting.worlds import play
 

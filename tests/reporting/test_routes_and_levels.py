@@ -7,7 +7,7 @@ import pytest
 
 from foundation_lab import Simulation, formats
 from foundation_lab.reporting import summarise
-from foundation_lab.reporting.recording_charts import levels
+from foundation_lab.reporting.over_time import components
 from foundation_lab.telemetry import events
 from tests.reporting.drawn import Picture
 from tests.reporting.pages import render
@@ -64,7 +64,7 @@ def level_at(chart, name, time):
 def test_the_depth_of_a_queue_counts_messages_until_they_are_acknowledged():
     published = [(n, events.queue.Published("mail", str(n), None, 0.0, 0.0, n)) for n in (1, 2, 3)]
     done = events.queue.Acknowledged("mail", "1", "sender", 1.0, 49.0)
-    chart = levels.queue_depth(emitted(*published, (50, done)))
+    chart = components.queue_depth(emitted(*published, (50, done)))
     assert [level_at(chart, "mail", time) for time in (25, 75)] == [3, 2]
 
 
@@ -74,7 +74,7 @@ def test_replicas_are_drawn_as_desired_and_as_ready():
         (t, events.autoscaler.Evaluated("web", 1.0, ready, ready, wanted, wanted, ""))
         for t, (ready, wanted) in states.items()
     ]
-    chart = levels.replicas(emitted(*seen))
+    chart = components.replicas(emitted(*seen))
     assert [level_at(chart, f"web: {name}", 55) for name in ("ready", "desired")] == [2, 5]
 
 
@@ -84,6 +84,6 @@ def test_the_hit_ratio_is_that_of_each_window_and_is_in_the_report():
         events.cache.Miss("pages", "k", joined=False),
     )
     recording = emitted((10, hit), (10, hit), (10, hit), (10, miss), (60, miss))
-    shares = [y for _, y in Picture(levels.hit_ratio(recording)).markers("pages")]
+    shares = [y for _, y in Picture(components.hit_ratio(recording)).markers("pages")]
     assert shares == pytest.approx([75, 0], abs=0.5)
     assert 'id="chart-hit-ratio"' in render(recording)

@@ -58,7 +58,7 @@ def component_tracks(
     return [
         *_replica_sets(whole, edges, slots),
         *resources,
-        *_caches(whole, edges),
+        *cache_tracks(whole, edges),
         *_breakers(whole, edges),
         *_balancers(whole, edges),
         *_rate_limiters(whole, edges),
@@ -115,7 +115,8 @@ def _replica_sets(
         )
 
 
-def _caches(run: Recording, edges: Numbers) -> Iterator[Track]:
+def cache_tracks(run: Recording, edges: Numbers) -> Iterator[Track]:
+    """Yield the lookups and the hit ratio of each cache that was used."""
     grid = _grid(edges)
     lookups = with_values(run, {events.cache.Hit: 1, events.cache.Miss: 0})
     for name, rows in _by_service(lookups).items():

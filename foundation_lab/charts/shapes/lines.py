@@ -49,6 +49,7 @@ def lines(
     in_model_time: bool = False,
     plural: str = "series",
     most_panels: int = MOST_PANELS,
+    most_points: int = MAX_POINTS,
 ) -> Chart:
     """Return a chart whose panels share a horizontal axis.
 
@@ -62,6 +63,7 @@ def lines(
         in_model_time: Whether durations are those of a SimPy model without a time unit.
         plural: What the colours stand for, such as ``runs``, for the note if there are too many.
         most_panels: The most panels to draw.
+        most_points: The most points of a curve.
 
     Examples:
         >>> from foundation_lab.charts.shapes.curves import Curve, Panel
@@ -87,7 +89,7 @@ def lines(
         horizontal,
         headings=[panel.heading for panel in panels],
         panel_height=max(panel_height(len(panels)), *(int(text_width(y.title)) for y in axes)),
-        most_points=MAX_POINTS if is_over_time else None,  # every estimate took runs to make
+        most_points=most_points if is_over_time else None,  # every estimate took runs to make
     )
     for number, (panel, scale, axis) in enumerate(zip(panels, scales, axes, strict=True)):
         canvas.set_axes(number, y=axis)

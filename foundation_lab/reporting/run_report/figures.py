@@ -22,9 +22,9 @@ _RESOURCES_IN_CELL: Final = 5
 def own_metrics(request: Request) -> Iterator[Section]:
     """Yield a chart of each metric that the author has asked for."""
     for number, metric in enumerate(request.metrics):
-        from foundation_lab.reporting.recording_charts import timelines
+        from foundation_lab.reporting.over_time import metrics
 
-        chart = timelines.metric(request.run, metric, wall_clock=bool(request.clock.start))
+        chart = metrics.metric(request.run, metric, wall_clock=bool(request.clock.start))
         yield _of_chart(f"metric-{number}", chart, request)
 
 
@@ -92,12 +92,17 @@ def example_session(request: Request) -> Iterator[Section]:
 
 
 def _of_components(request: Request) -> Iterator[Section]:
-    from foundation_lab.reporting.recording_charts.in_report import charts_in_report
+    from foundation_lab.reporting.over_time.in_report import charts_in_report
     from foundation_lab.reporting.views.resources import resources_of
 
-    if (resources := resources_of(request.run)) is not None:
+    has_overview = request.overview is not None
+    # An overview does not draw the levels of stores and containers.
+    is_repeated = has_overview and all(each.has_slots for each in model_resources(request.run))
+    if not is_repeated and (resources := resources_of(request.run)) is not None:
         yield _of_view("resources-over-time", resources.title, resources)
-    charts = charts_in_report(request.run, wall_clock=bool(request.clock.start))
+    charts = charts_in_report(
+        request.run, wall_clock=bool(request.clock.start), has_overview=has_overview
+    )
     # The chart of faults and alerts comes last, because the others show them too.
     for name in sorted(charts, key=lambda name: name == "incidents"):
         yield _of_chart(name.replace("_", "-"), charts[name], request)

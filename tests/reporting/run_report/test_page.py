@@ -112,9 +112,6 @@ def test_page_draws_latency_once_and_folds_what_only_a_programmer_needs(
         "events",
         "playback",
         "chart-coordination",
-        "chart-utilisation",
-        "chart-breakers",
-        "chart-pools",
         "chart-incidents",
         "one-session",
         "explore",
@@ -342,7 +339,7 @@ def test_page_of_agents_or_of_resources_opens_with_the_overview_too() -> None:
     assert "chart-coordination" in appendix
     _, body, appendix = parts_of(kinds.simpy_model())
     assert body == ["answer", "overview", "evidence", "breakdown"]
-    assert "resources-over-time" in appendix
+    assert "resources-over-time" not in appendix  # the overview has them
 
 
 def test_appendix_of_an_import_has_its_requests_with_filters_and_all_routes() -> None:

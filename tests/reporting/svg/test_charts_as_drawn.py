@@ -9,8 +9,8 @@ import pytest
 
 from foundation_lab import analytics
 from foundation_lab.reporting import charts
-from foundation_lab.reporting.recording_charts import line_charts
-from foundation_lab.reporting.recording_charts.in_report import CHARTS
+from foundation_lab.reporting.over_time import requests
+from foundation_lab.reporting.over_time.in_report import CHARTS
 from tests.reporting.drawn import InReport, Picture, assert_near, box
 from tests.reporting.pages import render
 from tests.reporting.svg.recorded import RECORDING
@@ -23,18 +23,18 @@ def draw(request):
 
 
 def test_failures_are_stacked_on_successes(draw):
-    drawn = draw(line_charts.throughput(RECORDING, window=5))
+    drawn = draw(requests.throughput(RECORDING, window=5))
     assert_near(drawn.boxes("ok"), [(0, 5, 0, 0.2), (5, 10, 0, 0.2)], within=0.005)
     assert_near(drawn.boxes("error"), [(0, 5, 0.2, 0.6)], within=0.005)
 
 
 def test_band_of_a_fault_spans_its_time(draw):
-    assert_near(draw(line_charts.throughput(RECORDING)).faults(), [(2, 5)])
+    assert_near(draw(requests.throughput(RECORDING)).faults(), [(2, 5)])
 
 
 def test_alerts_stand_where_they_fire_and_end():
     shop, noon = checkout_under_outage(), 12 * 60
-    chart = line_charts.latency(shop)
+    chart = requests.latency(shop)
     for drawn in (Picture(chart), InReport(chart)):
         fired, resolved = drawn.alerts()
         assert_near([each - noon for each in fired], [16.5, 2500 / 60, 3400 / 60])
@@ -43,7 +43,7 @@ def test_alerts_stand_where_they_fire_and_end():
 
 
 def test_report_names_faults():
-    assert "fault on: db slowdown" in InReport(line_charts.latency(RECORDING)).legend
+    assert "fault on: db slowdown" in InReport(requests.latency(RECORDING)).legend
 
 
 def test_heat_map_has_slow_calls_above_fast_ones_and_one_scale_for_all_groups():

@@ -6,7 +6,7 @@ import polars as pl
 import pytest
 
 from foundation_lab import formats
-from foundation_lab.reporting.recording_charts.imported_metrics import (
+from foundation_lab.reporting.over_time.metrics import (
     MOST_METRICS,
     imported_metrics,
 )

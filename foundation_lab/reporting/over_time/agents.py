@@ -2,25 +2,26 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 from datetime import timedelta
 from typing import Final
 
 import polars as pl
 
 from foundation_lab.analytics.frames import require_recording
-from foundation_lab.analytics.named_series.grid import Grid
-from foundation_lab.analytics.plots.windows import finished_by_outcome, grid_of
-from foundation_lab.charts.drawing.canvas import Canvas, empty_chart
-from foundation_lab.charts.drawing.chart import Axis, Chart
-from foundation_lab.charts.drawing.marks import Bars, Dash, Line, Marker, Points
+from foundation_lab.charts.drawing.canvas import empty_chart
+from foundation_lab.charts.drawing.chart import Chart
+from foundation_lab.charts.drawing.marks import Dash
 from foundation_lab.charts.drawing.timeline import Timeline
 from foundation_lab.charts.palette import BLUE, GREY, OUTCOME_COLOURS, PINK
+from foundation_lab.charts.shapes.curves import Curve, Panel
+from foundation_lab.charts.shapes.lines import lines
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.sessions.labels import noun_for
 from foundation_lab.recording.sessions.table import TOO_LATE
+from foundation_lab.reporting.over_time.windows import Windows
 from foundation_lab.telemetry.events.coordination import MessageDropped, MessageSent
-from foundation_lab.units.formatting import count_text, duration_text, nice_width, unit_of
+from foundation_lab.units.formatting import count_text, nice_width
+from foundation_lab.units.values import COUNT, PER_SECOND, SECONDS
 
 _SESSIONS_PER_WINDOW: Final = 4
 """With fewer, a bar has one outcome or none, and the chart looks like a barcode."""
@@ -63,47 +64,29 @@ def coordination(
     if window is None and len(sessions):
         count = min(max(len(sessions) // _SESSIONS_PER_WINDOW, _FEWEST_WINDOWS), _MOST_WINDOWS)
         window = nice_width(timeline.span, count)
-    window = timeline.window(window)
+    windows = Windows(timeline, window)
+    messages = Panel("messages", PER_SECOND, _message_rates(recording, windows))
+    if sessions.is_empty():
+        return lines(title, timeline, [messages], notes=[windows.note])
 
-    noun, unit = noun_for(sessions["protocol"].unique()), unit_of(_longest(sessions))
-    of_sessions = [f"{noun}s that ended, by outcome", f"duration of each {noun} ({unit.symbol})"]
-    headings = [*(of_sessions if len(sessions) else []), "messages per second"]
-    canvas = Canvas(title, timeline, Axis(from_zero=True), headings=headings, panel_height=150)
-    grid = grid_of(timeline, window)
-    middles, lengths = timeline.at(grid.middles), timeline.length(grid.lengths)
-    for outcome, counts in finished_by_outcome(sessions, grid).items():
+    bars, dots = [], []
+    for outcome, counts in windows.finished_by_outcome(sessions).items():
         own, colour = sessions.filter(outcome=outcome), OUTCOME_COLOURS[outcome]
-        canvas.add(Bars(outcome, middles, counts, colour, width=lengths, unit=f"{noun}s"))
+        bars.append(windows.curve(outcome, counts, kind="bars", colour=colour))
         timed = own.drop_nulls("duration")
-        if len(timed):
-            ends, durations = timeline.at(timed["time"]), (timed["duration"] / unit.seconds)
-            canvas.add(
-                Points(
-                    outcome,
-                    ends,
-                    durations.to_numpy(),
-                    colour,
-                    marker=Marker(5),
-                    panel=1,
-                    unit=unit.symbol,
-                )
-            )
-    for line in _message_rates(recording, timeline, grid, panel=len(headings) - 1):
-        canvas.add(line)
-    if len(sessions):
-        failed = sessions["outcome"].ne_missing("ok").sum()
-        canvas.finding = f"{count_text(len(sessions), noun)} ended, and {failed:,} of them failed"
-    canvas.notes.append(f"in windows of {duration_text(window)}")
-    return canvas.finish()
+        dots.append(Curve(outcome, timed["time"], timed["duration"], kind="points", colour=colour))
+    noun = noun_for(sessions["protocol"].unique())
+    panels = [
+        Panel(f"{noun}s that ended, by outcome", COUNT, bars),
+        Panel(f"duration of each {noun}", SECONDS, dots),
+        messages,
+    ]
+    failed = sessions["outcome"].ne_missing("ok").sum()
+    finding = f"{count_text(len(sessions), noun)} ended, and {failed:,} of them failed"
+    return lines(title, timeline, panels, finding=finding, notes=[windows.note])
 
 
-def _longest(sessions: pl.DataFrame) -> float:
-    return float(sessions.select(pl.max("duration").fill_null(0)).item())
-
-
-def _message_rates(
-    recording: Recording, timeline: Timeline, grid: Grid, panel: int
-) -> Iterator[Line]:
+def _message_rates(recording: Recording, windows: Windows) -> list[Curve]:
     dropped = recording.frame(MessageDropped, ["time", "reason"])
     is_late = pl.col("reason") == TOO_LATE
     kinds: tuple[tuple[str, pl.DataFrame, str, Dash], ...] = (
@@ -111,10 +94,8 @@ def _message_rates(
         ("lost", dropped.filter(~is_late), PINK, "solid"),
         ("late", dropped.filter(is_late), GREY, "dash"),
     )
-    for name, messages, colour, dash in kinds:
-        if len(messages):
-            times = timeline.at(grid.middles)
-            rates, _ = grid.rates(messages["time"].to_numpy())
-            yield Line(
-                name, times, rates, colour, width=2, dash=dash, panel=panel, unit="per second"
-            )
+    return [
+        windows.rate(name, messages["time"], colour=colour, dash=dash)
+        for name, messages, colour, dash in kinds
+        if len(messages)
+    ]
