@@ -18,8 +18,6 @@ pytestmark = NEEDS_CHROMIUM
 CLICK = """(id) => document.querySelector(".fl-page").dispatchEvent(
   new CustomEvent("fl-request", {detail: {id}}))"""
 IS_IN_SIGHT = "(e) => Math.floor(e.getBoundingClientRect().top / innerHeight) === 0"
-    "(e) => e.getBoundingClientRect().top >= 0 && e.getBoundingClientRect().top < innerHeight"
-)
 
 
 @pytest.fixture(scope="module")
