@@ -37,12 +37,6 @@ class Note(str):
         return note
 
 
-class Legend(str):
-    """A footer clause that explains the marks in a table, and is omitted along with that table."""
-
-    __slots__ = ()
-
-
 class Verbatim(str):
     """A text that `sentence` must not capitalise, because it may begin with a name or a path."""
 

@@ -45,6 +45,10 @@ _CATCHING = process_lock()
 class Sweep(Protocol):
     """The results of `lab.sweep`, which this package cannot import."""
 
+    @property
+    def name(self) -> str:
+        """The name of the model."""
+
     def __len__(self) -> int:
         """Return the number of runs."""
 

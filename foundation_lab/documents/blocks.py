@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass, field, replace
 from enum import Enum, auto
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple, TypeAlias
 
 from foundation_lab.documents.table import Table
-from foundation_lab.prose import sentences, statements_of
+from foundation_lab.prose import sentence, sentences, statement_of, statements_of
 
 if TYPE_CHECKING:
     from foundation_lab.charts.drawing.chart import Chart
@@ -118,6 +118,22 @@ def without_figures(blocks: Sequence[Block]) -> Iterator[Block]:
             yield from without_figures(block.fallback)
         else:
             yield block
+
+
+def without_repeats(blocks: Iterable[Block], stated: set[str]) -> list[Block]:
+    """Return blocks without the headlines and cautions that were `stated`, and add the others."""
+    kept: list[Block] = []
+    for block in blocks:
+        if isinstance(block, Section):
+            kept.append(replace(block, blocks=without_repeats(block.blocks, stated)))
+        elif isinstance(block, Paragraph) and block.role is not Role.FOOTER:
+            text = " ".join(sentence(statement_of(clause)) for clause in block.clauses)
+            if text not in stated or block.role is Role.TEXT:
+                kept.append(block)
+            stated.add(text)
+        else:
+            kept.append(block)
+    return kept
 
 
 def _for_readers(block: Block) -> Block:

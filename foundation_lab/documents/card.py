@@ -3,16 +3,13 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
-from typing import Any
 
 from foundation_lab.documents import html, text
 from foundation_lab.documents.blocks import Block, Paragraph, Role
-from foundation_lab.documents.layout import TextTable
 from foundation_lab.documents.table import Table
-from foundation_lab.prose import sentence, sentences, statements_of
-from foundation_lab.units.values import NUMBER, TEXT
+from foundation_lab.prose import sentences, statements_of
 
 
 @dataclass(frozen=True)
@@ -31,7 +28,7 @@ class Card:
     """
 
     headline: str
-    table: Any = field(default_factory=TextTable)  # a `Table`, or still a `TextTable`
+    table: Table = field(default_factory=Table)
     footer: Sequence[str] = ()
     cautions: Sequence[str] = ()
     details: Sequence[str] = ()
@@ -40,24 +37,15 @@ class Card:
 
     def blocks(self) -> list[Block]:
         """Return the parts in the order in which every format shows them."""
-        table = self.table
-        if isinstance(table, TextTable):
-            units = {name: NUMBER if name in table.numeric else TEXT for name in table.headings}
-            table = Table.of(units, table.rows, is_grouped=table.is_grouped)
         return [
             Paragraph([self.headline], Role.HEADLINE),
             Paragraph(self.details),
-            table,
+            self.table,
             *(Paragraph([each]) for each in self.findings),
             *(Paragraph([each], Role.CAUTION) for each in self.cautions),
             *(Paragraph([each], Role.ADVISORY) for each in dict.fromkeys(self.advisories)),
             Paragraph(self.footer, Role.FOOTER),
         ]
-
-    @property
-    def footer_line(self) -> str:
-        """The footer as one line."""
-        return sentences(self.footer)
 
     def without_advice(self) -> Card:
         """Return a copy without the advice of its `Note`s, for readers who cannot run code."""
@@ -68,13 +56,10 @@ class Card:
             details=statements_of(self.details),
         )
 
-    def without_cautions_of(self, other: Card) -> Card:
-        """Return a copy without the caveats and advisories that `other` has already shown."""
-        return replace(
-            self,
-            cautions=[each for each in self.cautions if each not in other.cautions],
-            advisories=[each for each in self.advisories if each not in other.advisories],
-        )
+    @property
+    def footer_line(self) -> str:
+        """The footer as one line."""
+        return sentences(self.footer)
 
     def text(self, width: float = math.inf) -> str:
         """Render the card for a terminal, wrapped to `width`."""
@@ -83,13 +68,3 @@ class Card:
     def html(self) -> str:
         """Render the card for a notebook or a report."""
         return html.for_notebook(self.blocks())
-
-
-def html_of(cards: Sequence[Card]) -> str:
-    """Render cards one below the other."""
-    return '<div style="height:1em"></div>'.join(card.html() for card in cards)
-
-
-def advisory_lines(advisories: Iterable[str]) -> list[str]:
-    """Return advisories as labelled sentences, each once."""
-    return [f"Note: {sentence(each)}" for each in dict.fromkeys(advisories)]

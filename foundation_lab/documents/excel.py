@@ -16,6 +16,7 @@ from foundation_lab.documents import sheets, text as plain_text
 from foundation_lab.documents.blocks import Listing, Paragraph, Prose, Section, without_figures
 from foundation_lab.documents.sections.author_markdown import html_of
 from foundation_lab.documents.sections.foreign_html import visible_text
+from foundation_lab.documents.sheets import cut_to
 from foundation_lab.documents.table import Table
 from foundation_lab.errors import MissingExtra, warn, warn_without_failing
 from foundation_lab.output.ownership import DOCUMENT_DATE, REPORT_AUTHOR
@@ -122,11 +123,6 @@ def _contents(blocks: Sequence[Block], heading: str) -> Iterator[tuple[str, str 
                 yield heading, text
             case Prose():
                 yield heading, visible_text(html_of(block))
-
-
-def cut_to(length: int, text: str) -> str:
-    """Return the start of a text. Excel counts UTF-16 units, so an emoji has the length 2."""
-    return text.encode("utf-16-le", "replace")[: 2 * length].decode("utf-16-le", "ignore")
 
 
 def _sheet_names(wanted: list[str]) -> list[str]:

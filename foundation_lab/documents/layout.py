@@ -1,4 +1,4 @@
-"""A table of formatted cells, laid out as text or as HTML."""
+"""A table of formatted cells, and its layout in a terminal."""
 
 from __future__ import annotations
 
@@ -11,8 +11,6 @@ from operator import call
 from textwrap import indent
 from typing import Final
 
-from foundation_lab.documents.cells import Phrase, Strong
-from foundation_lab.documents.markup import escaped
 from foundation_lab.prose import wrapped
 from foundation_lab.units.formatting import printable
 
@@ -65,16 +63,6 @@ class TextTable:
             for line in filter(None, [group, indent(row, _GAP)])
         )
 
-    def html(self) -> str:
-        """Render the table as HTML, or return an empty string if it has no rows."""
-        if not self.rows:
-            return ""
-        body = "".join(self._row("td", row) for row in self.rows)
-        return (
-            '<div style="overflow-x:auto"><table style="margin:8px 0 4px;table-layout:auto">'
-            f"<thead>{self._row('th', self.headings)}</thead><tbody>{body}</tbody></table></div>"
-        )
-
     def _text_rows(self, width: float) -> Iterator[str]:
         """Yield the header and then each row. A row may span several lines."""
         sizes = self._column_widths(width)
@@ -108,20 +96,3 @@ class TextTable:
                     columns[place] = [*chain(*map(breaks.split, columns[place]))]
                     sizes[place] = max(map(len, columns[place]))
         return sizes
-
-    def _row(self, tag: str, texts: Sequence[str]) -> str:
-        cells: list[str] = []
-        for heading, text in zip(self.headings, texts, strict=True):
-            side = "right" if heading in self.numeric else "left"
-            if heading in self.numeric and tag == "td":  # on a narrow screen, headings wrap
-                side += ";white-space:nowrap"
-            if self.is_grouped and not cells:
-                side += ";min-width:7em"
-            content = f"<b>{escaped(text)}</b>" if isinstance(text, Strong) else escaped(text)
-            if heading in self.numeric:  # a limit stands below its value
-                content = re.sub(r"(?<= )(?=[✓✗] [≤≥])", "<br>", content)
-            if isinstance(text, Phrase):
-                content = re.sub(r"(?<=\d) (?=%|(m?s|min|h|d)\b)", "&nbsp;", content)
-            # This matches Jupyter's padding, since other front ends such as marimo add none.
-            cells.append(f'<{tag} style="padding:.5em;text-align:{side}">{content}</{tag}>')
-        return f"<tr>{''.join(cells)}</tr>"

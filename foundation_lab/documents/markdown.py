@@ -30,7 +30,6 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence
 
     from foundation_lab.documents.blocks import Block
-    from foundation_lab.documents.card import Card
     from foundation_lab.documents.layout import TextTable
 
 _NEEDS_CODE: Final = re.compile(r"[`@$]|(?:#|\bgh-)\d|://|www\.|(?<!\d):[\w+-]+:", re.IGNORECASE)
@@ -120,11 +119,6 @@ def paragraphs(text: str) -> str:
     return blocks(*(_BLOCK_START.sub(r"\1\\", inline(line.strip())) for line in text.split("\n")))
 
 
-def definitions(entries: Iterable[tuple[str, str]]) -> str:
-    """Return a list of labels and their sentences."""
-    return "\n".join(f"- **{escaped(label)}:** {inline(text)}" for label, text in entries)
-
-
 def table(cells: TextTable) -> str:
     """Return a table, or an empty string if it has no rows."""
     if not cells.rows:
@@ -139,16 +133,6 @@ def table_cell(text: str) -> str:
     content = code(text) if isinstance(text, Code) else escaped(text)
     content = content.replace("|", r"\|")  # also within code
     return _bold(content) if isinstance(text, Strong) else content
-
-
-def card(result: Card) -> str:
-    """Return a card, with its parts in the same order as in a notebook."""
-    return _blocks(result.blocks(), level=3)
-
-
-def cards(titled: Iterable[tuple[str, Card]]) -> str:
-    """Return cards, each below a subheading."""
-    return blocks(*(blocks(heading(title, 3), card(result)) for title, result in titled))
 
 
 def blocks(*parts: str) -> str:

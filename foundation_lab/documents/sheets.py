@@ -68,6 +68,11 @@ def as_text(table: Table) -> list[SheetColumn]:
     return columns
 
 
+def cut_to(length: int, text: str) -> str:
+    """Return the start of a text. Excel counts UTF-16 units, so an emoji has the length 2."""
+    return text.encode("utf-16-le", "replace")[: 2 * length].decode("utf-16-le", "ignore")
+
+
 def _spread(column: Column, table: Table) -> Iterator[SheetColumn]:
     """Yield a column for each part of the cells, such as ``p99_before`` and ``p99``."""
     if column.unit is None:

@@ -105,6 +105,27 @@ class Table:
         """Return a dataframe as a table, with the `units` of those columns that have one."""
         return cls([Column(each.name, each, units.get(each.name)) for each in frame], **options)
 
+    @classmethod
+    def stacked(cls, key: str, tables: Mapping[Any, Table], name: str) -> Table:
+        """Return one sheet with the rows of several tables, whose keys are its first column."""
+        rows = [(own, table, row) for own, table in tables.items() for row in range(len(table))]
+        columns = [Column(key, [own for own, _, _ in rows], TEXT)]
+        for heading in dict.fromkeys(each.name for own in tables.values() for each in own.columns):
+            values: list[Any] = []
+            units: list[str | None] = []
+            for table in tables.values():
+                missing = Column(heading, [None] * len(table))
+                part = next((each for each in table.columns if each.name == heading), missing)
+                values.extend(part.values)
+                units += map(part.unit_of, range(len(table)))
+            known = {unit for unit in units if unit is not None}
+            by_row = [unit or NUMBER for unit in units]
+            columns.append(
+                Column(heading, values, by_row if len(known) > 1 else min(known, default=None))
+            )
+        writers = [table.formatter_of(row) for _, table, row in rows]
+        return cls(columns, writers, name=name, is_displayed=False)
+
     def __len__(self) -> int:
         return len(self.columns[0].values) if self.columns else 0
 
@@ -176,12 +197,8 @@ class Table:
 
     @property
     def rows(self) -> Sequence[Sequence[str]]:
-        """The displayed cells, for the former report. To be removed with it."""
+        """The displayed cells."""
         return self.layout().rows
-
-    def html(self) -> str:
-        """Render the table for the former report. To be removed with it."""
-        return self.layout().html()
 
     def _is_numeric(self, column: Column) -> bool:
         if column.unit is None:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import replace
 from typing import Any
 
 from foundation_lab._interface.suggestions import explains_keywords
@@ -16,7 +15,6 @@ from foundation_lab.recording import dataframes
 from foundation_lab.recording.frame_logs import is_of_a_run
 from foundation_lab.recording.inputs import opened_result
 from foundation_lab.recording.time_arguments import require_comparable
-from foundation_lab.reporting.documents.deferred_overview import DeferredOverview
 from foundation_lab.tables.roles.log_columns import LogColumns
 
 
@@ -145,7 +143,7 @@ def compare(
         )
     else:
         found = changes_among(runs, by, wanted, confidence)
-    return replace(found, _of_both_runs=DeferredOverview(runs))
+    return found._of(runs)
 
 
 def _named(before: Any, after: Any, others: Sequence[Any]) -> dict[str, Any]:

@@ -126,13 +126,6 @@ def text_of(value: Any, unit: str, write: Formatter) -> str:
     return write.value(value, unit)
 
 
-def change_text(before: float, after: float, unit: str, write: Formatter) -> str:
-    """Return `Formatter.change`, with the bounds of any open figure."""
-    if isinstance(before, OpenFigure) or isinstance(after, OpenFigure):
-        return " → ".join(dict.fromkeys(text_of(each, unit, write) for each in (before, after)))
-    return write.change(before, after, unit)
-
-
 def without_open(values: Sequence[Any]) -> list[Any]:
     """Return the values of a column, with ``None`` for those that are open."""
     return [None if isinstance(value, OpenFigure) else value for value in values]

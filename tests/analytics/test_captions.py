@@ -4,7 +4,6 @@ import polars as pl
 import pytest
 
 from foundation_lab import analytics, formats, lab
-from foundation_lab.reporting.documents.comparison import comparison
 from tests.analytics import kinds
 from tests.captions import caption_of
 
@@ -59,4 +58,4 @@ def test_a_rise_of_failures_that_may_be_chance_is_not_hidden_by_another_finding(
     changes = lab.compare(side(0.1, outage), side(0.3, outage | (number % 6 == 0)))
     assert [each.measure for each in changes.findings] == ["latency"]
     assert "25 % of all requests failed instead of 10 %" in repr(changes)
-    assert "25 % failed instead of 10 %" in comparison(changes).opening.sentence
+    assert "25 % failed instead of 10 %" in changes.headline

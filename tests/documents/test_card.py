@@ -5,13 +5,14 @@ import pytest
 from foundation_lab.documents.card import Card
 from foundation_lab.documents.cells import Strong
 from foundation_lab.documents.layout import TextTable
+from foundation_lab.documents.table import Table
 from foundation_lab.prose import Note, code, plain
 from foundation_lab.units.clock import Clock
-from foundation_lab.units.values import PER_SECOND, SECONDS, SHARE, TIME, Formatter
+from foundation_lab.units.values import PER_SECOND, SECONDS, SHARE, TEXT, TIME, Formatter
 
 CARD = Card(
     "`web` is slow.",
-    TextTable(["stream", "p99"], [["web", Strong("12 s")]], {"p99"}),
+    Table.of({"stream": TEXT, "p99": SECONDS}, [["web", Strong("12 s")]]),
     footer=["seed 1", Note("", "try more")],
     cautions=[Note("2 runs failed", "see `errors`")],
 )
@@ -41,7 +42,7 @@ def test_advice_is_dropped_for_reports_even_after_pickling():
 
 def test_names_stay_text():
     name = "<i>`\x1b[31m"
-    card = Card(code(name), TextTable([name], [[name], [Strong(name)]]), [name], [name])
+    card = Card(code(name), Table.of({name: TEXT}, [[name], [Strong(name)]]), [name], [name])
     assert "<i>" not in card.html()
     assert "\x1b" not in card.text() + card.html()
     assert plain(f"{code('a`b')} and {code('c')}") == "a'b and c"

@@ -6,6 +6,7 @@ from foundation_lab.documents import markdown
 from foundation_lab.documents.card import Card
 from foundation_lab.documents.cells import Strong
 from foundation_lab.documents.layout import TextTable
+from foundation_lab.documents.table import Table
 from tests.reporting.pages import rendered
 
 FORMATTING = ["a|b", r"a\|b", "*a*", "__a__", "~~a~~", "[a](b)", "![a](b)", "<b>a</b>", "&amp;"]
@@ -40,8 +41,9 @@ def test_a_mention_next_to_a_name_is_part_of_its_code():
 
 
 def test_a_card_keeps_all_its_parts_in_order():
-    table = TextTable(["a", "b"], [["x", "1"]], {"b"})
-    page = rendered(markdown.card(Card("Head", table, ["foot"], ["risk"], ["more"], ["fact"])))
+    table = Table.of({"a": None, "b": None}, [["x", 1]])
+    card = Card("Head", table, ["foot"], ["risk"], ["more"], ["fact"])
+    page = rendered(markdown.render("", card.blocks()))
     texts = [each.text for each in page.select("p, td")]
     assert texts == ["Head", "More.", "x", "1", "Fact.", "⚠ Risk.", "Foot."]
     assert [each.get("style") for each in page.select("td")] == [None, "text-align:right"]

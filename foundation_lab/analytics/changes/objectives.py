@@ -12,6 +12,7 @@ from foundation_lab.analytics.changes.populations import NAMES
 from foundation_lab.analytics.explore.wording.phrases import with_variant
 from foundation_lab.analytics.objectives import display
 from foundation_lab.analytics.objectives.frame import frame_of
+from foundation_lab.analytics.objectives.run_verdicts import checks_of
 from foundation_lab.analytics.objectives.table import Cell, ObjectiveTable, Setting
 from foundation_lab.prose import sentence
 from foundation_lab.recording.objectives.stored import objectives_in
@@ -62,7 +63,7 @@ class Objectives:
         """Return those of some named recordings, if any has objectives."""
         if not any(objectives_in(run.facts) for run in runs.values()):
             return None
-        table = ObjectiveTable([Setting(name, [run._checks()]) for name, run in runs.items()])
+        table = ObjectiveTable([Setting(name, [checks_of(run)]) for name, run in runs.items()])
         return cls(table, steps, [pl.Series(SIDE, list(runs))])
 
     @property

@@ -14,14 +14,13 @@ from foundation_lab.analytics.changes.skip_rule import skip_clause
 from foundation_lab.analytics.explore.subjects import Label
 from foundation_lab.analytics.explore.wording import phrases
 from foundation_lab.analytics.explore.wording.unfinished import Leftover, on_cut_off_work
-from foundation_lab.documents.cells import Strong
-from foundation_lab.documents.layout import TextTable
+from foundation_lab.documents.cells import Change, Remarked
+from foundation_lab.documents.table import Column, Table
 from foundation_lab.measures.metrics import UNITS
-from foundation_lab.measures.open_figures import change_text, text_of
 from foundation_lab.prose import Note, code, plain, sentence
 from foundation_lab.recording.work.leaderless import ELECTED
 from foundation_lab.units.formatting import count_text, first_few, number_text, plural
-from foundation_lab.units.values import COUNT, NUMBER, SHARE
+from foundation_lab.units.values import COUNT, NUMBER, SHARE, TEXT
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -99,9 +98,9 @@ def clause(move: Move, write: Formatter, *, is_named: bool = True) -> str:
         value = write.value(max(before, after), unit)
         return f"{code(row.name)} is {row.presence} ({name} {'was ' * (before > after)}{value})"
     if math.isnan(after):
-        change = f"was {text_of(before, unit, write)} in the first run"
+        change = f"was {write.value(before, unit)} in the first run"
     elif not (move.went(up=True) or move.went(up=False)):
-        change = f"is {text_of(after, unit, write)}"
+        change = f"is {write.value(after, unit)}"
     else:
         change = phrases.moved(before, after, unit, write)
     period = f" during {write.span(*row.period)}" if row.period else ""
@@ -113,29 +112,29 @@ def panel_title(move: Move, write: Formatter) -> str:
     return plain(_with_setting(move.row.setting, clause(move, write)))
 
 
-def table(found: Overview) -> TextTable:
+def table(found: Overview) -> Table:
     """Return a row for each stream, and for each period or slice that changed."""
-    metrics, has_settings = found.table_metrics, any(row.setting for row in found.rows)
-
-    def cell_text(cell: Cell | None, metric: str) -> str:
-        if cell is None:
-            return ""
-        text = change_text(cell.before, cell.after, unit_of(metric), found.write)
-        return Strong(f"{text}*") if cell.is_significant else text
-
-    def keys(row: Row) -> list[str]:
-        presence = f" ({row.presence})" if row.presence else ""
-        name = row.name + presence + period_suffix(row, found.write)
-        return [row.setting] * has_settings + [name]
-
-    numeric = [
-        _OTHERS[name][0] if name in _OTHERS else phrases.column_label(name) for name in metrics
+    cells, shown = found.cells(), found.cells(_MOST_ROWS)
+    names = [
+        row.name + (f" ({row.presence})" if row.presence else "") + period_suffix(row, found.write)
+        for row in cells
     ]
-    rows = [
-        [*keys(row), *(cell_text(cells.get(metric), metric) for metric in metrics)]
-        for row, cells in found.cells(_MOST_ROWS).items()
-    ]
-    return TextTable(["setting"] * has_settings + ["stream", *numeric], rows, numeric)
+    columns = [Column("stream", names, TEXT)]
+    if any(row.setting for row in found.rows):
+        columns.insert(0, Column("setting", [row.setting for row in cells], TEXT))
+    for metric in found.table_metrics:
+        values = [_change(own.get(metric)) for own in cells.values()]
+        label = _OTHERS[metric][0] if metric in _OTHERS else phrases.column_label(metric)
+        columns.append(Column(metric, values, unit_of(metric), label))
+    excerpt = [place for place, row in enumerate(cells) if row in shown]
+    return Table(columns, found.write, excerpt=excerpt, selection="the main ones", has_sheet=False)
+
+
+def _change(cell: Cell | None) -> Change | Remarked | str:
+    if cell is None:
+        return ""
+    change = Change(cell.before, cell.after)
+    return Remarked(change, "*", is_strong=True) if cell.is_significant else change
 
 
 def period_suffix(row: Row, write: Formatter) -> str:
@@ -145,13 +144,11 @@ def period_suffix(row: Row, write: Formatter) -> str:
 
 def footer(found: Overview) -> list[str]:
     """Return the legend of the table and the scope of the comparison."""
-    rows = len(found.table_rows)
     has_failures = any(count > 0 for row in found.rows for count in row.values["failed"])
     return [
         "before → after" + "; * marks a significant change" * bool(found.moves),
         found.scope,
         "tests are paired by seed" * found.has_seeds,
-        f"showing {_MOST_ROWS} of {rows:,} rows" * (rows > _MOST_ROWS),
         "latency and throughput exclude failures" * has_failures,
         *phrases.on_durations(Label((row.name,), quantity=row.quantity) for row in found.rows),
         "times are in the model's unit" * found.write.in_model_time,

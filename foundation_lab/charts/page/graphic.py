@@ -48,10 +48,10 @@ class Graphic:
 
     def svg(self) -> str:
         """Return a picture without controls. It contains HTML, so only browsers can show it."""
-        height = self._whole_height()
+        height = self.height
         size = f'width="{PICTURE_WIDTH}" height="{height}"'
         # In XML, each inner picture needs its namespace, and there is no `&nbsp;`.
-        body = self._whole_body().replace(_SVG, "<svg ").replace("<svg ", _SVG)
+        body = self.body.replace(_SVG, "<svg ").replace("<svg ", _SVG)
         body = body.replace("&nbsp;", "&#160;")
         return (
             f'{_SVG}{size} viewBox="0 0 {PICTURE_WIDTH} {height}">'
@@ -64,7 +64,7 @@ class Graphic:
 
     def fragment(self) -> str:
         """Return the HTML for a page that has the styles and the script."""
-        return self._with_data(f'<div class="fl">{self._whole_body()}</div>')
+        return self._with_data(f'<div class="fl">{self.body}</div>')
 
     def output(self) -> str:
         """Return the HTML for a notebook: the picture, and the script that unpacks it.
@@ -83,12 +83,6 @@ class Graphic:
 
     def _repr_svg_(self) -> str | None:
         return self.svg() if _wants_pictures() else None
-
-    def _whole_height(self) -> int:
-        return self.height
-
-    def _whole_body(self) -> str:
-        return self.body
 
     def _with_data(self, content: str) -> str:
         script = f'<script type="application/json">{_json(self.data)}</script>'

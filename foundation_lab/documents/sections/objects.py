@@ -7,6 +7,7 @@ import html
 import io
 import sys
 from base64 import b64encode
+from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
@@ -18,6 +19,7 @@ from foundation_lab.documents.blocks import Figure, Listing, Markup, Paragraph, 
 from foundation_lab.documents.result import Result
 from foundation_lab.documents.sections.foreign_html import inert, visible_text
 from foundation_lab.documents.sections.pandas_tables import (
+    has_integer_labels,
     holds_markup,
     is_styler,
     table_of,
@@ -90,7 +92,12 @@ def _pandas_table(item: Any, scope: str) -> Figure:
     # The caption of a result may quote what its `Styler` masks, so only the units are used.
     caption = frames.caption_of(item.data) if is_styler(item) else None
     table = table_of(frame, caption)
-    return Figure(draw, [frames.first_rows(table, MOST_ROWS)])
+    if not has_integer_labels(frame) or not len(table):
+        return Figure(draw, [frames.first_rows(table, MOST_ROWS)])
+    # A sheet has such labels last, so that filtering the frame moves none of its columns.
+    labels, *others = table.columns
+    sheet = replace(table, columns=[*others, labels], is_displayed=False)
+    return Figure(draw, [replace(table, has_sheet=False).head(MOST_ROWS), sheet])
 
 
 # -- Figures ---------------------------------------------------------------------------------------

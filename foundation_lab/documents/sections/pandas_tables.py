@@ -9,7 +9,6 @@ import sys
 from typing import TYPE_CHECKING, Any, Literal
 
 from foundation_lab.documents.table import Column, Table
-from foundation_lab.recording.dataframes import is_pandas
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -31,10 +30,7 @@ def table_of(frame: pd.DataFrame, caption: Caption | None = None) -> Table:
     Columns of floats get the units of the `caption`. One that a format has changed is text.
     """
     units = {} if caption is None else caption.units
-    if has_integer_labels(frame):
-        frame = with_labels_last(frame)
-    else:
-        frame = frame.reset_index(drop=_counts_rows(frame.index), allow_duplicates=True)
+    frame = frame.reset_index(drop=_counts_rows(frame.index), allow_duplicates=True)
     values = frame.astype(object).where(frame.notna(), None)
     columns = []
     for place, label in enumerate(frame.columns):
@@ -82,19 +78,14 @@ def holds_markup(styler: Any) -> bool:
     return "<" in styler.data.iloc[rows, columns].to_csv()
 
 
-def has_integer_labels(frame: Any) -> bool:
+def has_integer_labels(frame: pd.DataFrame) -> bool:
     """Return whether an unnamed index has integers that say more than the position of each row.
 
     They may be status codes, or the rows that a filter has left. The type of the index does not
     tell, because pandas stores the keys of ``{200: 950, 503: 50}`` as a range, too.
     """
-    is_unnamed = is_pandas(frame) and frame.index.names == [None]
+    is_unnamed = frame.index.names == [None]
     return is_unnamed and frame.index.dtype.kind == "i" and not _counts_rows(frame.index)
-
-
-def with_labels_last(frame: pd.DataFrame) -> pd.DataFrame:
-    """Return a frame with its index as the last column, where it moves no other."""
-    return frame.reset_index(allow_duplicates=True).iloc[:, [*range(1, frame.shape[1] + 1), 0]]
 
 
 def _counts_rows(index: pd.Index[Any]) -> bool:

@@ -4,14 +4,16 @@ from __future__ import annotations
 
 import inspect
 import re
-from collections.abc import Iterator, Mapping, ValuesView
+from collections.abc import Iterator, Mapping, Sequence, ValuesView
 from dataclasses import dataclass, replace
-from itertools import pairwise
+from itertools import count, pairwise
 from typing import TYPE_CHECKING, Any, Final
 
-from foundation_lab.documents.blocks import Prose, Section
+from foundation_lab.documents.blocks import Figure, Prose, Section
 from foundation_lab.documents.sections.author_markdown import dedented, reader
 from foundation_lab.documents.sections.objects import blocks_of
+from foundation_lab.documents.sheets import cut_to
+from foundation_lab.documents.table import Table
 from foundation_lab.errors import warn_without_failing
 
 if TYPE_CHECKING:
@@ -19,6 +21,9 @@ if TYPE_CHECKING:
 
 _ANALYSES: Final = {"percentiles", "trends", "correlations", "anomalies", "breakdown", "impact"}
 """The functions of `lab` that users try to add to a report by name."""
+
+_LONGEST_STEM: Final = 21
+"""With " intervals", this fills the 31 characters that Excel allows in a sheet's name."""
 
 
 @dataclass(frozen=True)
@@ -52,9 +57,30 @@ def sections_of(given: object) -> list[Section]:
         elif isinstance(item, Prose):
             blocks.append(replace(item, references={**references, **item.references}))
         else:
-            blocks += blocks_of(item, scope=f"#{sections[-1].anchor}")
+            own = blocks_of(item, scope=f"#{sections[-1].anchor}")
+            blocks += _with_sheets_named(own, sections[-1].title, count())
     # Formats omit an empty section, but a heading alone may introduce the sections below it.
     return [replace(section, blocks=section.blocks or [Prose("")]) for section in sections]
+
+
+def _with_sheets_named(blocks: Sequence[Block], title: str, places: Iterator[int]) -> list[Block]:
+    """Name an item's first sheet after its section, and its others as in ``Costs intervals``."""
+    named: list[Block] = []
+    for block in blocks:
+        match block:
+            case Section():
+                named.append(replace(block, blocks=_with_sheets_named(block.blocks, title, places)))
+            case Figure():
+                fallback = _with_sheets_named(block.fallback, title, places)
+                named.append(replace(block, fallback=fallback))
+            case Table(has_sheet=True) if len(block) and title:
+                name = f"{cut_to(_LONGEST_STEM, title)} {block.name}" if next(places) else title
+                named.append(replace(block, name=name))
+            case Table(name=""):
+                named.append(replace(block, name="table"))
+            case _:
+                named.append(block)
+    return named
 
 
 def _flattened(given: Any) -> Iterator[Any]:

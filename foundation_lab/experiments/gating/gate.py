@@ -15,7 +15,6 @@ from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple
 import polars as pl
 
 from foundation_lab._interface.suggestions import explains_options
-from foundation_lab.analytics.display import Redirecting
 from foundation_lab.analytics.objectives.judge import TOO_LONG, Reading, objection
 from foundation_lab.analytics.objectives.verdicts import label_of
 from foundation_lab.analytics.streams.account import ONLY_SUCCESSFUL
@@ -427,7 +426,7 @@ def _without_passes(objective: Objective) -> Objective:
 
 
 @dataclass(repr=False, eq=False)
-class Verdicts(Result, Redirecting):
+class Verdicts(Result):
     """The result of `lab.gate`. It is truthy if every run completed and met every objective.
 
     Attributes:

@@ -7,13 +7,13 @@ from typing import TYPE_CHECKING, Final
 from foundation_lab.analytics.objectives.run_verdicts import verdict_table
 from foundation_lab.analytics.run_tables.catalogue import table_named
 from foundation_lab.documents import html
-from foundation_lab.documents.blocks import Paragraph, Role, Section
+from foundation_lab.documents.blocks import Paragraph, Role, Section, without_repeats
 from foundation_lab.recording.failures.cautions import cautions_on_failures
 from foundation_lab.recording.remembered import once_per_run
 from foundation_lab.reporting.findings.evidence import Evidence
 from foundation_lab.reporting.run_report import source
 from foundation_lab.reporting.run_report.request import Medium, Request
-from foundation_lab.reporting.run_report.sections import blocks_of, without_repeats
+from foundation_lab.reporting.run_report.sections import blocks_of
 from foundation_lab.telemetry.events.request import Finished
 
 if TYPE_CHECKING:

@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from foundation_lab.analytics.run_tables.catalogue import COMPONENT_TABLES, MAIN_TABLES
-from foundation_lab.documents.blocks import Paragraph, Role, Section
-from foundation_lab.prose import sentence, statement_of
+from foundation_lab.documents.blocks import Section, without_repeats
+from foundation_lab.prose import sentence
 from foundation_lab.reporting.run_report import analyses, figures, source, tables, verdicts
 from foundation_lab.reporting.run_report.request import Medium
 
@@ -77,19 +76,3 @@ def blocks_of(request: Request) -> list[Block]:
     title = "Appendix: all analyses, tables and charts"
     folded = Section(title, appendix, anchor="appendix", is_folded=True)
     return [*body, folded, source.signature(request)]
-
-
-def without_repeats(blocks: Iterable[Block], stated: set[str]) -> list[Block]:
-    """Return blocks without the headlines and cautions that were `stated`, and add the others."""
-    kept: list[Block] = []
-    for block in blocks:
-        if isinstance(block, Section):
-            kept.append(replace(block, blocks=without_repeats(block.blocks, stated)))
-        elif isinstance(block, Paragraph) and block.role is not Role.FOOTER:
-            text = " ".join(sentence(statement_of(clause)) for clause in block.clauses)
-            if text not in stated or block.role is Role.TEXT:
-                kept.append(block)
-            stated.add(text)
-        else:
-            kept.append(block)
-    return kept

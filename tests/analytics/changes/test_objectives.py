@@ -4,7 +4,6 @@ import pytest
 from polars.testing import assert_frame_equal
 
 from foundation_lab import lab
-from foundation_lab.reporting.documents.comparison import comparison
 from tests.analytics.changes.models import bakery_run, bakery_sweep
 
 LIMITS = ("journeys.orders.p50", "300ms"), ("orders.p50", "52ms")
@@ -23,7 +22,7 @@ def test_a_new_miss_leads_but_is_no_regression():
     assert flips(changes) == [("orders.p50", "missed"), ("journeys.orders.p50", "met")]
     assert "52 ms" in changes.headline
     assert not changes.regressions
-    assert comparison(changes).opening.is_trouble
+    assert changes._report()[0].tone == "bad"
 
 
 def test_the_table_has_the_rows_of_both_runs():
@@ -101,5 +100,5 @@ def test_two_sweeps_are_named_by_the_values_that_differ(vary):
     changes = lab.compare(before, after)
     assert "`till=0.2`" in changes.headline
     assert "`till=0.2`" in changes._card.headline
-    assert "till=0.05" in changes._cards[0].text()
+    assert "till=0.05" in str(changes)
     assert set(changes.objective_table()["run"]) == {"before", "after"}

@@ -6,7 +6,8 @@ import pytest
 
 import foundation_lab as fl
 from foundation_lab import lab
-from foundation_lab.reporting.documents.comparison import comparison
+from tests.documents.reading import table_of_text, tables_of_html
+from tests.reporting.pages import render
 
 
 def shop(seed=1, *, slots=3, timeout=1000, lifo=False, shed=1000, outage=0):
@@ -141,11 +142,11 @@ def test_open_connections_are_no_overload():
 
 def test_text_cell_page_and_plot_agree():
     found = replayed(slots=2)
-    assert str(found).startswith(f"{found.headline}\n\n{found._card.table.text()}")
-    assert found._card.table.html() in found._repr_html_()
-    assert found._card.table.html() in comparison(found).page()
+    (shown,) = tables_of_html(found._repr_html_())
+    assert str(found).startswith(f"{found.headline}\n\n")
+    assert table_of_text(str(found).split("\n\n")[1]) == shown == tables_of_html(render(found))[0]
     title = lab.plot(found).layout.title.text.replace("<br>", " ")
-    assert f"{title}." == comparison(found).opening.sentence == found.headline.replace("`", "")
+    assert f"{title}." == found.headline.replace("`", "")
 
 
 def test_the_plot_draws_the_figure_of_each_statement():
@@ -234,3 +235,8 @@ def test_a_mild_overload_keeps_its_panel_of_work_in_flight(seed):
     found = lab.compare(*runs)
     assert ("web", "in_flight", True) in moves(found, "moves")
     assert [trace.yaxis for trace in lab.plot(found).data] == ["y", "y", "y2", "y2"]
+
+
+def test_the_report_names_the_system_that_was_compared():
+    found = replayed(slots=2)
+    assert render(found, "md").startswith(f"# {run().facts.name}: what changed?")

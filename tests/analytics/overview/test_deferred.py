@@ -10,9 +10,10 @@ import msgspec
 import pytest
 
 from foundation_lab import lab
-from foundation_lab.reporting.documents import deferred_overview
-from foundation_lab.reporting.documents.subjects import view_of
+from foundation_lab.analytics.overview import deferred
 from foundation_lab.simulation.ending import finished_runs
+from tests.documents.reading import tables_of_html
+from tests.reporting.pages import render
 
 
 def two_runs():
@@ -23,18 +24,19 @@ def two_runs():
 @pytest.fixture(scope="module")
 def expected():
     runs = two_runs()
-    view = view_of(lab.compare(runs))
-    return view.body
+    page = render(lab.compare(runs))
+    assert tables_of_html(lab.overview(runs)._repr_html_())[0] in tables_of_html(page)
+    return page
 
 
 def test_only_a_report_measures_it_and_only_once(monkeypatch):
     measured, runs = [], two_runs()
-    monkeypatch.setattr(deferred_overview, "of_runs", measured.append)
+    monkeypatch.setattr(deferred, "overview_of_runs", measured.append)
     change = lab.compare(runs)
     change._repr_html_()
     lab.compare(runs)
     assert measured == []
-    view_of(change), view_of(change)
+    render(change), render(change)
     assert [*measured[0].values()] == [*runs.values()]
     assert len(measured) == 1
 
@@ -42,8 +44,8 @@ def test_only_a_report_measures_it_and_only_once(monkeypatch):
 @pytest.mark.parametrize("copied", [copy.deepcopy, lambda it: pickle.loads(pickle.dumps(it))])
 def test_a_copy_has_the_overview_and_not_the_events(expected, copied):
     change = copied(lab.compare(two_runs()))
-    assert change._of_both_runs._runs == {}
-    assert view_of(change).body == expected
+    assert change._of_runs._runs == {}
+    assert render(change) == expected
 
 
 @pytest.mark.parametrize("later", [lambda: lab.compare(two_runs()), two_runs])
@@ -58,18 +60,18 @@ def test_dropped_runs_are_freed_and_their_events_by_later_work(expected, monkeyp
     later()
     gc.collect()
     assert events() is None
-    assert view_of(change).body == expected
+    assert render(change) == expected
 
 
 def test_later_changes_to_a_run_do_not_reach_it(expected):
     runs = two_runs()
     change = lab.compare(runs)
     runs["after"].facts = msgspec.structs.replace(runs["after"].facts, until=50.0)
-    assert view_of(change).body == expected
+    assert render(change) == expected
 
 
 def test_saved_runs_may_be_deleted_before_the_report(expected, tmp_path):
     saved = {name: run.save(tmp_path / "runs" / name) for name, run in two_runs().items()}
     change = lab.compare(saved)
     shutil.rmtree(tmp_path / "runs")
-    assert view_of(change).body == expected
+    assert render(change) == expected

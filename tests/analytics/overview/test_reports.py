@@ -6,8 +6,8 @@ import pytest
 from bs4 import BeautifulSoup
 
 from foundation_lab import lab
+from foundation_lab.analytics.overview.api import overview_of_run, overview_of_runs
 from foundation_lab.analytics.usage import reading
-from foundation_lab.reporting.documents import overviews
 from tests.analytics import kinds
 from tests.analytics.overview.models import depot_run, kiosk, kiosk_run, rows_of, tables_of
 from tests.reporting.pages import rendered, sheets, table_rows
@@ -63,8 +63,8 @@ def test_workbooks_have_the_frames(tmp_path):
 
 
 def test_runs_without_a_common_time_axis_have_no_overview():
-    assert overviews.of_runs({"seconds": kiosk_run(), "unknown": kinds.simpy_model()}) is None
-    assert overviews.of_runs({"run": kiosk_run(), "metrics": kinds.metrics()}) is None
+    assert overview_of_runs({"seconds": kiosk_run(), "unknown": kinds.simpy_model()}) is None
+    assert overview_of_runs({"run": kiosk_run(), "metrics": kinds.metrics()}) is None
 
 
 def test_a_sweep_opens_with_its_objective_plot(tmp_path):
@@ -77,14 +77,14 @@ def test_a_sweep_opens_with_its_objective_plot(tmp_path):
 
 def test_a_comparison_needs_no_distinct_names():
     runs = {1: kiosk_run(), "1": kiosk_run(seconds=0.1)}
-    assert lab.compare(runs)._of_both_runs.measured().frame["run"].to_list() == ["before", "after"]
+    assert lab.compare(runs)._of_runs.measured().frame["run"].to_list() == ["before", "after"]
 
 
 def test_the_report_on_a_very_large_run_says_that_it_omits_the_resources(monkeypatch):
     monkeypatch.setattr(reading, "MOST_SORTED_EVENTS", 10)
     run = kiosk_run()
-    assert overviews.of_run(run).resources.is_empty()
-    assert overviews.of_run(run).headline.startswith("Resources")
+    assert overview_of_run(run).resources.is_empty()
+    assert overview_of_run(run).headline.startswith("Resources")
     assert lab.overview(run).resources["resource"].to_list() == ["till"]
 
 

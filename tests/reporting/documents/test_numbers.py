@@ -1,6 +1,5 @@
 """A workbook holds numbers with their units, or on request the text of the other formats."""
 
-import io
 import math
 import re
 import zipfile
@@ -10,10 +9,6 @@ import pytest
 from bs4 import BeautifulSoup
 
 from foundation_lab import lab
-from foundation_lab.reporting.sheet import SLOPE, Sheet
-from foundation_lab.reporting.tables import Column, Table
-from foundation_lab.reporting.workbook import workbook
-from foundation_lab.units.values import PER_SECOND, SECONDS, SHARE
 from tests.lab.inputs import car_wash, depot_run, depot_sweep
 from tests.reporting.documents.kiosk import KINDS, SHORT, kiosk, records, result, run
 from tests.reporting.pages import sheets, table_rows
@@ -97,18 +92,6 @@ def test_a_run_without_defects_has_an_empty_cell_for_them(tmp_path):
     assert [any(cells) for name, *cells in rows if name == "defects"] == [False]
 
 
-def test_units_by_row_leave_a_column_named_unit_and_flags_alone():
-    columns = tuple(Column(name, "text") for name in ("unit", "value", "met"))
-    table = Table("rows", "", columns, (("A", 0.5, True),))
-    sheet = Sheet(table, {"value": [SECONDS], "met": SHARE})
-    assert sheet.as_numbers().columns[1:] == (
-        ("value", "number"),
-        ("met", "text"),
-        ("metric unit", "text"),
-    )
-    assert sheet.as_text().rows == (("A", "500 ms", True),)
-
-
 def test_sheets_have_the_headings_and_the_clock_of_the_page(book):
     dated = lab.run(
         "failing_database",
@@ -120,17 +103,6 @@ def test_sheets_have_the_headings_and_the_clock_of_the_page(book):
     assert found["periods"][0]["from"] == dated.clock.text(0) != "0 s"
 
 
-def test_a_slope_is_in_the_unit_of_its_row():
-    columns = Column("value", "text"), Column("slope", "text")
-    rows = (0.5, 0.002), (0.5, 0.002), (math.nan, math.nan), (None, None)
-    units = {"value": [SECONDS, SHARE, SECONDS, SECONDS], "slope": SLOPE}
-    assert Sheet(Table("trend", "", columns, rows), units).as_text().rows == (
-        ("500 ms", "+2 ms/s"),
-        ("50 %", "+0.2 %/s"),
-        *[("—", "—")] * 2,
-    )
-
-
 def test_commands_write_numbers(tmp_path):
     saved = run().save(tmp_path / "run")
     command("report", saved, "--out", tmp_path / "report.xlsx")
@@ -138,29 +110,6 @@ def test_commands_write_numbers(tmp_path):
     command("export", saved, "--format", "xlsx", "--out", tmp_path / "export")
     for name in ("report.xlsx", "compare.xlsx", "export/summary.xlsx"):
         assert not with_numbers_as_text(tmp_path / name)
-
-
-@pytest.mark.parametrize(
-    ("value", "number_format"),
-    [
-        (1234.5, ["#,##0.000"]),
-        (0.0123, ["0.000###"]),
-        (-0.0123, ["0.000###"]),
-        (1e-7, []),
-        (1234, ["#,##0"]),
-    ],
-)
-def test_a_number_format_keeps_three_digits(value, number_format):
-    table = Table("rates", "", (Column("rate", "text"),), ((value,),))
-    content = workbook({}, [Sheet(table, {"rate": PER_SECOND})], is_report=False)
-    with zipfile.ZipFile(io.BytesIO(content)) as parts:
-        used = re.findall('formatCode="(.*?)"', parts.read("xl/styles.xml").decode())
-    assert used == number_format
-
-
-def test_a_column_that_a_styler_converts_has_no_unit():
-    table = Table("calls", "", (Column("p50", "text"),), (("12 ms",),))
-    assert Sheet(table, {"p50": SECONDS}).as_numbers() == table
 
 
 CELLS = {

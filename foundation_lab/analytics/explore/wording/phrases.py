@@ -6,7 +6,6 @@ import re
 from typing import TYPE_CHECKING, Final
 
 from foundation_lab.measures.metrics import LATENCIES, METRICS
-from foundation_lab.measures.open_figures import text_of
 from foundation_lab.prose import code
 from foundation_lab.recording.work.kinds import OBSERVED
 from foundation_lab.units.formatting import first_few
@@ -55,7 +54,7 @@ def on_durations(labels: Iterable[Label]) -> list[str]:
 def moved(before: float, after: float, unit: str, write: Formatter) -> str:
     """Return a change such as ``rose from 95 ms to 12.6 s``."""
     verb = "fell" if after < before else "rose"
-    return f"{verb} from {text_of(before, unit, write)} to {text_of(after, unit, write)}"
+    return f"{verb} from {write.value(before, unit)} to {write.value(after, unit)}"
 
 
 def with_variant(variant: str, clause: str) -> str:

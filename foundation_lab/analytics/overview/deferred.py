@@ -11,9 +11,9 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Final
 from weakref import WeakSet, ref
 
+from foundation_lab.analytics.overview.api import overview_of_runs
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.retention import Snapshots
-from foundation_lab.reporting.documents.overviews import of_runs
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 
 class DeferredOverview:
-    """The result of `of_runs`, on demand. A copy or a pickle has it, and none of the events."""
+    """An overview of some runs, on demand. A copy or a pickle has it, and none of the events."""
 
     def __init__(self, runs: Mapping[str, Any]) -> None:
         _release_dropped_runs()
@@ -30,16 +30,18 @@ class DeferredOverview:
         self._runs: dict[str, tuple[ref[Recording], Recording]] = {}
         if all(isinstance(run, Recording) and run._in_memory for run in runs.values()):
             for name, run in runs.items():
-                self._runs[name] = ref(run), Recording(run._parts, run.facts)
+                self._runs[name] = ref(run), type(run)(run._parts, run.facts)
             _WAITING.add(self)
         else:  # their files may be gone later
-            self._overview = of_runs(runs)
+            self._overview = overview_of_runs(runs)
 
     def measured(self) -> Overview | None:
         """Return the overview, or ``None`` if the runs cannot have one."""
         if runs := self._runs:
             _WAITING.discard(self)
-            self._overview = of_runs({name: _fastest(*pair) for name, pair in runs.items()})
+            self._overview = overview_of_runs(
+                {name: _fastest(*pair) for name, pair in runs.items()}
+            )
             self._runs = {}
         return self._overview
 

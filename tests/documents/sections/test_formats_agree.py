@@ -1,18 +1,15 @@
 """A page, a Markdown file and a workbook show the same rows, columns, labels and lists."""
 
-import io
 import warnings
 
 import pandas as pd
 import polars as pl
 import pytest
 from bs4 import BeautifulSoup
-from python_calamine import CalamineWorkbook
 
 from foundation_lab import analytics
 from foundation_lab.documents.sections.author_markdown import reader
-from foundation_lab.reporting.documents.sections import Sections
-from foundation_lab.reporting.workbook import workbook
+from tests.documents.sections.formats import markdown_of, page_of, workbook_of
 from tests.lab.inputs import depot_sweep
 
 
@@ -22,21 +19,16 @@ def rows_in(page):
 
 
 def on_page(section):
-    return rows_in(Sections(section).html())
+    return rows_in(page_of(section).html)
 
 
 def in_markdown(section):
-    return rows_in(reader().render(Sections(section).markdown()))
+    return rows_in(reader().render(markdown_of(section)))
 
 
 def sheets(sections, **options):
-    _, own = Sections(sections).for_workbook()
-    content = workbook({}, own, is_report=False, **options)
-    book = CalamineWorkbook.from_filelike(io.BytesIO(content))
-    return {
-        name: book.get_sheet_by_name(name, load_merged_cells=False).to_python(skip_empty_area=False)
-        for name in book.sheet_names
-    }
+    _, *tables = workbook_of(sections, **options).items()
+    return dict(tables)
 
 
 def in_sheet(section, **options):
@@ -85,7 +77,7 @@ def test_every_format_omits_exactly_what_is_hidden(note, options, hidden):
 def test_table_with_markup_gains_no_row_numbers_or_empty_heading():
     styler = accounts("<paid>").hide().hide(axis=1)
     assert on_page(styler) == [["<paid>", "701"], ["late", "902"]]
-    assert "era" not in Sections(accounts("<paid>").hide(axis=1, names=True)).html()
+    assert "era" not in page_of(accounts("<paid>").hide(axis=1, names=True)).html
 
 
 def test_markup_in_a_hidden_column_does_not_cost_the_styles():
@@ -106,13 +98,11 @@ def test_hidden_index_is_no_column_whether_or_not_rows_are_hidden():
         assert in_sheet(styler) == [["n"], [8], [9]]
 
 
-def test_styled_result_keeps_its_sheet_unless_something_is_hidden():
+def test_styled_result_keeps_its_units_unless_something_is_hidden():
     result = analytics.steady_state(
         pd.DataFrame({"time": [0], "duration": [1.0], "k": ["a"]}), by="k"
     )
-    assert sheets(result.style, numbers=True) == sheets(result, numbers=True)
-    assert in_markdown(result.style) == in_markdown(result)
-    assert sheets(result.style.hide()) == sheets(result)
+    assert in_sheet(result.style) == in_sheet(result.style.hide()) == in_sheet(result)
     assert "k" not in in_sheet(result.style.hide(["k"], axis=1))[0]
 
 
@@ -168,9 +158,9 @@ def test_format_that_raises_is_not_replaced_by_the_value(shown, note):
 def test_title_and_caption_of_a_result_do_not_quote_what_is_masked():
     calls = pd.DataFrame({"time": [0, 1], "duration": [1.0, 2.0], "tenant": ["acme", "zeta"]})
     result = analytics.steady_state(calls, by="tenant")
-    sections = Sections(result.style.hide(["tenant"], axis=1))
-    assert "tenant" in str(Sections(result.style).for_workbook())
-    assert "tenant" not in str(sections.for_workbook()) + sections.markdown() + sections.html()
+    for shown in page_of, markdown_of, workbook_of:
+        assert "tenant" in str(shown(result))
+        assert "tenant" not in str(shown(result.style.hide(["tenant"], axis=1)))
 
 
 # -- Labels ----------------------------------------------------------------------------------------
@@ -251,25 +241,24 @@ def depths_in(page):
     ],
 )
 def test_list_has_the_same_shape_in_every_format(text, depths):
-    sections = Sections(text)
-    assert depths_in(sections.html()) == depths_in(reader().render(sections.markdown())) == depths
-    ((_, cell),), *_ = sections.for_workbook()
+    assert depths_in(page_of(text).html) == depths_in(reader().render(markdown_of(text))) == depths
+    (_, cell), _ = workbook_of(text)["answer"]
     items = [line for line in cell.split("\n") if not line.endswith(":")]
     assert [line.count("    ") for line in items] == depths
 
 
 @pytest.mark.parametrize("rest", ["## Next", "Then wait."])
 def test_text_at_the_margin_of_a_list_shows_that_the_program_indents_it(rest):
-    assert Sections(f"- db\n    - cache\n\n    {rest}").markdown() == f"- db\n- cache\n\n{rest}"
+    assert markdown_of(f"- db\n    - cache\n\n    {rest}") == f"- db\n- cache\n\n{rest}"
 
 
 def test_a_nested_list_may_have_a_paragraph():
     text = "- db\n  - replica\n\n  It is slow."
-    assert Sections(text).markdown() == text
+    assert markdown_of(text) == text
 
 
 def test_indented_paragraph_does_not_join_the_list_above_it():
-    assert Sections("- db\n\n    Then wait.").markdown() == "- db\n\nThen wait."
+    assert markdown_of("- db\n\n    Then wait.") == "- db\n\nThen wait."
 
 
 # -- Excel's limits --------------------------------------------------------------------------------
@@ -293,7 +282,7 @@ def test_sheets_of_a_sweep_keep_their_endings_under_any_heading():
 
 
 def test_only_a_table_that_does_not_fit_gives_a_warning(monkeypatch):
-    monkeypatch.setattr("foundation_lab.reporting.workbook.SHEET_ROWS", 2)
+    monkeypatch.setattr("foundation_lab.documents.excel.SHEET_ROWS", 2)
     with warnings.catch_warnings(action="error"):
         assert len(in_sheet(pd.DataFrame([range(16_384)] * 2))) == 3
     with pytest.warns(UserWarning, match="'Wide' .* 16,385"):
@@ -307,9 +296,10 @@ def test_a_styled_analysis_keeps_its_units_but_not_what_is_hidden(numbers):
     result = analytics.steady_state(
         pd.DataFrame({"time": [0, 1, 2], "duration": [0.25, 0.5, 0.75]})
     )
-    whole = in_sheet(result, numbers=numbers)
+    whole = in_sheet(result.style, numbers=numbers)
     hidden = in_sheet(result.style.hide([result.columns[-1]], axis=1), numbers=numbers)
     assert hidden == [row[:-1] for row in whole]
+    assert hidden[0][0] == ("time (s)" if numbers else "time")
 
 
 @pytest.mark.parametrize("note", ["paid", "<paid>"])

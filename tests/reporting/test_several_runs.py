@@ -20,10 +20,10 @@ def test_a_page_and_its_markdown_have_the_runs_in_their_order(tmp_path):
     rows = table_rows(page)
     assert [row[0] for row in rows[:3]] == [row[1] for row in rows[3:6]] == list(runs)
     assert [row[1] for row in rows[:3]] == ["2 of 2", "1 of 2", "2 of 2"]
-    assert [row[-1] for row in rows[3:6]] == ["100 ms", "400 ms", "200 ms"]
+    assert [row[7] for row in rows[3:6]] == ["100 ms", "400 ms", "200 ms"]
     assert [row[-1] for row in rows[-3:]] == [each.digest[:12] for each in runs.values()]
     assert plain(lab.compare(run(), run(0.2)).headline) in page.select_one("#answer").text
-    assert page.select(".overview svg")
+    assert page.select("#overview svg")
     assert not page.select("img")
     text = lab.report(runs, tmp_path / "r.md").read_text(encoding="utf-8")
     assert table_rows(rendered(text)) == rows
@@ -34,7 +34,7 @@ def test_a_page_and_its_markdown_have_the_runs_in_their_order(tmp_path):
 )
 def test_a_regression_or_a_missed_objective_is_trouble(delays, is_trouble, tmp_path):
     page = page_of({delay: run(delay) for delay in delays}, tmp_path)
-    assert bool(page.select("#answer.trouble")) == is_trouble
+    assert bool(page.select("#answer.bad")) == is_trouble
 
 
 def test_a_workbook_has_the_numbers_of_each_run(tmp_path):

@@ -16,7 +16,7 @@ from foundation_lab.analytics.display import about_of, described
 from foundation_lab.documents.sections.foreign_html import inert
 from foundation_lab.prose import Note
 from foundation_lab.reporting import charts, views, write_report
-from foundation_lab.reporting.documents.sections import Sections
+from tests.documents.sections.formats import page_of
 
 MARKUP = '</td></section><marquee onstart="go()">x</marquee><a href="https://a.test">y</a>'
 PNG = b"\x89PNG\r\n\x1a\n" + bytes(16)
@@ -28,21 +28,20 @@ def run():
 
 
 def shown(sections):
-    return BeautifulSoup(Sections(sections).html(), "html.parser")
+    return BeautifulSoup(page_of(sections).html, "html.parser")
 
 
 def cells(page):
     return [[cell.text for cell in row.select("th, td")] for row in page.select("tr")]
 
 
-def test_sections_follow_the_key_figures_in_the_given_order(run, tmp_path):
+def test_sections_follow_the_verdict_in_the_given_order(run, tmp_path):
     table = lab.percentiles(run, by="service", q=0.9)
     figure = charts.plot(table).update_layout(title_text="My own figure")
     own = ["## Advice\nBuy **three** more.", table, "## Picture", figure, views.explore(run)]
     page = write_report(run, tmp_path / "r.html", sections=own).read_text(encoding="utf-8")
-    marks = ['id="answer"', 'id="overview"', "<h2>Advice</h2>"]
-    marks += ["<strong>three</strong>", ">p90<", "<h2>Picture</h2>", "My own figure"]
-    marks += ["Slowest requests", 'id="playback"']
+    marks = ['id="answer"', ">Advice</h2>", "<strong>three</strong>", ">p90<", ">Picture</h2>"]
+    marks += ["My own figure", "Slowest requests", 'id="overview"']
     places = [page.index(mark, page.index("<main>")) for mark in marks]
     assert places == sorted(places)
 
@@ -128,10 +127,10 @@ def test_figure_of_matplotlib_becomes_an_image():
 
 
 def test_only_a_figure_that_we_cannot_draw_brings_the_script_of_plotly():
-    line, pie = Sections(go.Figure(go.Scatter(y=[1, 2]))), Sections(go.Figure(go.Pie(values=[1])))
-    assert "<svg" in line.html()
-    assert '"type":"pie"' in pie.html()
-    assert (list(line.scripts), next(iter(pie.scripts))) == ([], "plotly.min.js")
+    line, pie = page_of(go.Figure(go.Scatter(y=[1, 2]))), page_of(go.Figure(go.Pie(values=[1])))
+    assert "<svg" in line.html
+    assert '"type":"pie"' in pie.html
+    assert ["plotly.min.js" in each.scripts for each in (line, pie)] == [False, True]
 
 
 def test_object_that_needs_a_script_is_reported():
@@ -161,8 +160,8 @@ def test_foreign_html_loads_nothing_and_leaves_the_page_whole(markup, kept):
 
 def test_own_charts_count_seconds_like_the_rest_of_the_page():
     rows = pl.DataFrame({"time": [0.0, 120.0, 300.0], "queue": [1.0, 5.0, 2.0]})
-    page = BeautifulSoup(Sections(charts.plot(rows)).html(), "html.parser")
-    assert {"time (s)", "300"} <= {label.text for label in page.select("text")}
+    page = BeautifulSoup(page_of(charts.plot(rows)).html, "html.parser")
+    assert {"time (s)", "300"} <= set(page.stripped_strings)
 
 
 def test_captions_do_not_address_the_programmer():
@@ -170,7 +169,7 @@ def test_captions_do_not_address_the_programmer():
     note = Note("these are several metrics", "filter by metric")
     table = described(table, replace(about_of(table), notes=(note,)))
     assert "filter by" in table._repr_html_()
-    text = BeautifulSoup(Sections(table).html(), "html.parser").text
+    text = BeautifulSoup(page_of(table).html, "html.parser").text
     assert "These are several metrics." in text
     assert "filter" not in text
     assert "frame itself" not in text

@@ -1,0 +1,118 @@
+"""A comparison as blocks: its answer, its tables for a workbook, and its report."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import TYPE_CHECKING, Final
+
+import polars as pl
+
+from foundation_lab.analytics.changes import wording
+from foundation_lab.analytics.changes.changed_metrics import METRIC_OF_MEASURE
+from foundation_lab.analytics.changes.populations import NAMES
+from foundation_lab.analytics.changes.redaction import for_pages
+from foundation_lab.analytics.changes.verdict import verdict
+from foundation_lab.documents.blocks import Figure, Section, without_repeats
+from foundation_lab.documents.card import Card
+from foundation_lab.documents.table import Table
+from foundation_lab.prose import Note, Verbatim
+from foundation_lab.units.values import COUNT, NUMBER, PER_SECOND, Formatter
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+    from foundation_lab.analytics.changes.result import Changes
+    from foundation_lab.documents.blocks import Block
+
+_OF_FINDINGS: Final = {"ratio": NUMBER, "low": NUMBER, "high": NUMBER, "requests": COUNT}
+
+
+def card_of(result: Changes) -> Card:
+    """Return the changes in the metrics of simulations, or else the sentences on real requests."""
+    found = result._displayed
+    if found is None:
+        # Without measures, the verdict already has the notes, which are all the sentences.
+        lines = result.sentences if result.measures else []
+        findings = [line if isinstance(line, Note) else Verbatim(line) for line in lines]
+        hidden = Table(is_displayed=False)
+        return Card(verdict(result), hidden, findings=findings, advisories=result._advisories)
+    if not result.measures:
+        headline = "The two sides cannot be compared."
+        return Card(headline, cautions=result.cautions, details=result._on_leaders)
+    is_identical = result.replay is not None and not result.replay.differs
+    return Card(
+        wording.headline(found, is_identical=is_identical),
+        wording.table(found),
+        wording.footer(found),
+        result.cautions,
+        [*result._on_leaders, *wording.on_ignored_failures(found.ignored_failures or {})],
+        advisories=result._advisories,
+    )
+
+
+def answer(result: Changes) -> list[Block]:
+    """Return the verdicts on rules and objectives, if there are any, and then the changes."""
+    metrics = result._card
+    if result._objectives is not None:
+        verdicts = result._objectives.card(result.headline)
+    elif result._rule is not None:
+        verdicts = Card(result.headline)
+    else:
+        return metrics.blocks()
+    if metrics.headline == verdicts.headline:
+        metrics = replace(metrics, headline="")
+    return [Section("", verdicts.blocks()), Section("", metrics.blocks())]
+
+
+def report(result: Changes, *, with_overview: bool) -> list[Section]:
+    """Return the answer without private values, the overview of the runs, and the chart."""
+    result = for_pages(result)
+    is_trouble = bool(
+        result.regressions
+        or result.undecided
+        or (result._objectives and result._objectives.new_misses)
+        or (result._rule and result._rule.is_new)
+    )
+    stated: set[str] = set()
+    metrics = metrics_table(result)
+    sheets = [replace(metrics, is_displayed=False), _findings_table(result)]
+    blocks = [*sheets, *without_repeats(answer(result), stated)]
+    sections = [Section("", blocks, anchor="answer", tone="bad" if is_trouble else "neutral")]
+    if with_overview and result._of_runs and (overview := result._of_runs.measured()):
+        blocks = without_repeats(overview._blocks(), stated)
+        sections.append(Section("Overview", blocks, anchor="overview"))
+    # The answer on real requests has no table, so Markdown shows this one in place of the chart.
+    metrics = replace(metrics, is_displayed=result._overview is None, has_sheet=False)
+    return [*sections, Section("", [Figure(result._chart, [metrics])], anchor="chart")]
+
+
+def metrics_table(result: Changes) -> Table:
+    """Return `Changes.frame` with its units."""
+    frame = result.frame
+    units = _units_of_sides(frame, frame["metric"])
+    return Table.of_frame(frame, units, write=_formatter(result), name="metrics")
+
+
+def _findings_table(result: Changes) -> Table:
+    frame = result.table.with_columns(pl.col("same_as").list.join(" or "))
+    units = _OF_FINDINGS | _units_of_sides(frame, frame["measure"])
+    write = _formatter(result)
+    return Table.of_frame(frame, units, write=write, name="changes", is_displayed=False)
+
+
+def _units_of_sides(frame: pl.DataFrame, measures: Iterable[str]) -> dict[str, list[str]]:
+    """Return the unit of each row, for the figures of both sides and for their bounds."""
+    by_row = list(map(_unit, measures))
+    return {name: by_row for name in frame.columns if name.startswith(NAMES)}
+
+
+def _unit(measure: str) -> str:
+    if measure == "begun":
+        return PER_SECOND
+    return wording.unit_of(METRIC_OF_MEASURE.get(measure, measure))
+
+
+def _formatter(result: Changes) -> Formatter:
+    if result._overview is not None:
+        return result._overview.write
+    return Formatter(in_model_time=any(change.in_model_time for change in result.overall))

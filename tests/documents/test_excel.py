@@ -1,0 +1,98 @@
+"""Values that Excel cannot hold become text, and long texts are cut with a warning."""
+
+import io
+import math
+import re
+import zipfile
+from datetime import date
+from decimal import Decimal
+
+import pytest
+
+from foundation_lab.documents import excel
+from foundation_lab.documents.blocks import Listing, Section
+from foundation_lab.documents.sheets import as_numbers, as_text
+from foundation_lab.documents.table import Column, Table
+from foundation_lab.units.values import PER_SECOND, SECONDS, SHARE, SLOPE
+from tests.documents.reading import sheets_of
+
+
+def read_back(*values):
+    heading, *rows = sheets_of(excel.render("", [Table([Column("value", values)], name="data")]))[
+        "data"
+    ]
+    assert heading == ["value"]
+    return [value for (value,) in rows]
+
+
+def test_numbers_and_dates_beyond_excel_become_text():
+    pairs = [
+        (10**15 - 1, 10**15 - 1),
+        (-(10**15), "-1000000000000000"),
+        (1e20, 1e20),
+        (Decimal("1.23456789012345000"), 1.23456789012345),
+        (Decimal("1.234567890123456"), "1.234567890123456"),
+        (date(1900, 6, 1), date(1900, 6, 1)),
+        (date(1899, 6, 1), "1899-06-01"),
+        ("a\udc80b", "a\\udc80b"),
+        ("<r>x</r>", "<r>x</r>"),
+    ]
+    given, expected = zip(*pairs, strict=True)
+    assert read_back(*given) == list(expected)
+    assert read_back(True)[0] is True  # noqa: FBT003
+
+
+def test_text_is_cut_to_the_length_that_excel_counts():
+    assert read_back("a" * 32_767) == ["a" * 32_767]
+    with pytest.warns(UserWarning, match="truncated to Excel's limit of 32,767 characters"):
+        assert read_back("😀" * 16_384) == ["😀" * 16_383]
+
+
+def test_rows_of_the_first_sheet_are_high_enough_for_their_text():
+    facts = {"a" * 24: "b" * 100, "c" * 25: "d", "e": "f" * 201}
+    content = excel.render("", [Section(title, [Listing(text)]) for title, text in facts.items()])
+    with zipfile.ZipFile(io.BytesIO(content)) as archive:
+        sheet = archive.read("xl/worksheets/sheet1.xml").decode()
+    assert re.findall(r'<col [^>]*width="(\d+)', sheet) == ["24", "100"]
+    assert re.findall(r'<row r="(\d)"[^>]* ht="(\d+)', sheet) == [("2", "30"), ("3", "45")]
+
+
+@pytest.mark.parametrize(
+    ("value", "number_format"),
+    [
+        (1234.5, ["#,##0.000"]),
+        (0.0123, ["0.000###"]),
+        (-0.0123, ["0.000###"]),
+        (1e-7, []),
+        (1234, ["#,##0"]),
+    ],
+)
+def test_a_number_format_keeps_three_digits(value, number_format):
+    content = excel.render("", [Table([Column("rate", [value], PER_SECOND)])])
+    with zipfile.ZipFile(io.BytesIO(content)) as parts:
+        used = re.findall('formatCode="(.*?)"', parts.read("xl/styles.xml").decode())
+    assert used == number_format
+
+
+def test_units_by_row_leave_a_column_named_unit_and_flags_alone():
+    table = Table.of({"unit": None, "value": [SECONDS], "met": None}, [("A", 0.5, True)])
+    assert [each.heading for each in as_numbers(table)] == ["unit", "value", "met", "metric unit"]
+    assert [each.values for each in as_text(table)] == [["A"], ["500 ms"], [True]]
+
+
+def test_a_slope_is_in_the_unit_of_its_row():
+    rows = (0.5, 0.002), (0.5, 0.002), (math.nan, math.nan), (None, None)
+    table = Table.of({"value": [SECONDS, SHARE, SECONDS, SECONDS], "slope": SLOPE}, rows)
+    assert as_text(table)[1].values == ["+2 ms/s", "+0.2 %/s", "—", "—"]
+
+
+def test_stacked_tables_keep_the_unit_of_each_row_and_leave_gaps():
+    first = Table.of({"observed": SECONDS, "limit": SECONDS}, [(0.5, 1.0)])
+    second = Table.of({"observed": SHARE}, [(0.5,)])
+    sheet = as_numbers(Table.stacked("run", {"a": first, "b": second}, "both"))
+    assert {each.heading: each.values for each in sheet} == {
+        "run": ["a", "b"],
+        "observed": [0.5, 0.5],
+        "limit (s)": [1.0, None],
+        "unit": ["s", "fraction"],
+    }
