@@ -5,6 +5,7 @@ Nothing else is built on a summary. To show or use a table, see `analytics.run_t
 
 from __future__ import annotations
 
+from itertools import chain
 from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
@@ -35,11 +36,11 @@ if TYPE_CHECKING:
     from foundation_lab.recording.aggregates.aggregates import Aggregates
     from foundation_lab.recording.recording import Recording
 
-_ONLY_FOR_SWEEPS: Final = ("unknown_work", "mean_age")
-"""The fields of a `Client` from which a sweep pools its runs."""
+_OMITTED: Final = ("unknown_work", "mean_age", "goodput", "in_model_time", "declares_time_unit")
+"""The fields of clients, periods and verdicts that JSON omits.
 
-_AS_IN_RUN: Final = ("in_model_time", "declares_time_unit")
-"""The fields of a `Verdict` that follow from `Run`."""
+The first two only let a sweep pool its runs. The others repeat `throughput`, or follow from `Run`.
+"""
 
 
 class Run(msgspec.Struct, frozen=True):
@@ -235,8 +236,9 @@ def summarise_aggregates(aggregates: Aggregates) -> AggregateSummary:
 def for_json(summary: Summary | AggregateSummary) -> dict[str, Any]:
     """Return a summary as plain values, without the fields that are internal or repeat another."""
     content: dict[str, Any] = msgspec.to_builtins(summary)
-    for entry in (content["requests"], *content["clients"], *content["objectives"]):
-        for name in (*_ONLY_FOR_SWEEPS, *_AS_IN_RUN):
+    tables = (content.get(name, ()) for name in ("clients", "periods", "objectives"))
+    for entry in chain([content["requests"]], *tables):
+        for name in _OMITTED:
             entry.pop(name, None)
     return content
 

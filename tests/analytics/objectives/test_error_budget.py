@@ -6,11 +6,13 @@ from foundation_lab import (
     lab,
 )
 from foundation_lab.analytics.objectives.run_verdicts import verdict_table
+from foundation_lab.analytics.objectives.verdicts import objectives
 from foundation_lab.cli.printing import terminal
 from foundation_lab.reporting.findings.evidence import Evidence
 from foundation_lab.reporting.run_report.request import Medium, Request
 from foundation_lab.reporting.run_report.sections import blocks_of
 from tests.analytics.objectives.models import shop
+from tests.documents.reading import sheets_of
 
 TERMS = {"at_most": {"web.error_rate": "20%"}, "at_least": {"web.success_within_0.1": "50%"}}
 
@@ -79,3 +81,15 @@ def test_the_cell_and_the_terminal_open_with_the_verdicts():
 def test_the_largest_charge_comes_first(duration, starts):
     frame = lab.impact(run_with((40.5, 20), (120.5, duration))).error_budget
     assert frame["start"].to_list()[:4] == [None, *starts, None]
+
+
+def test_a_workbook_has_limits_and_each_faults_share_as_numbers(tmp_path):
+    run = run_with((120.5, 30))
+    sheets = sheets_of(lab.report(run, tmp_path / "run.xlsx").read_bytes())
+    headings, first, *_ = sheets["objectives"]
+    row, verdict = dict(zip(headings, first, strict=True)), objectives(run)[0]
+    assert (row["observed"], row["at most"]) == pytest.approx((verdict.observed, verdict.at_most))
+    assert row["error budget used"] == pytest.approx(1.18, abs=0.005)
+    used = [each[-1] for each in sheets["error budget"][1:]]
+    assert used == pytest.approx(lab.impact(run).error_budget["budget_used"].to_list())
+    assert len(sheets["impact"]) - 1 == len(lab.impact(run).table)

@@ -9,6 +9,7 @@ from foundation_lab.analytics.run_tables.catalogue import table_named
 from foundation_lab.analytics.run_tables.imports import with_models_once
 from foundation_lab.analytics.run_tables.timings import Timing
 from foundation_lab.analytics.streams.latency import Latency
+from foundation_lab.reporting.summary import for_json, summarise
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.telemetry import events as e
 from foundation_lab.units.formatting import nice_width, number_text, share_text, unit_of
@@ -47,6 +48,15 @@ def test_frames_keep_their_names_for_headings_in_standard_terms() -> None:
     run = checkout_under_outage()
     assert run.faults["on_for"].to_list() == columns_of(run, "faults")["duration"]
     assert run.breakers["open_for"].to_list() == columns_of(run, "breakers")["time open"]
+
+
+def test_json_has_no_internal_or_repeated_fields() -> None:
+    run = checkout_under_outage()
+    content = for_json(summarise(run))
+    entries = content["requests"], content["clients"][0], content["periods"][0]
+    assert [each.keys() & {"mean_age", "goodput", "throughput"} for each in entries] == [
+        {"throughput"}
+    ] * 3
 
 
 def test_rare_errors_share_the_last_row() -> None:
