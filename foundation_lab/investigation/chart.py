@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import Final
 
 import polars as pl
@@ -22,9 +23,11 @@ from foundation_lab.charts.palette import (
     RED,
     translucent,
 )
+from foundation_lab.charts.shapes.scale import Scale
 from foundation_lab.investigation.result import Investigation
 from foundation_lab.recording.dates import dates
 from foundation_lab.units.formatting import duration_text, share_text
+from foundation_lab.units.values import SECONDS
 
 _MOST_SERVICES: Final = 6
 _MOST_EVENTS: Final = 100
@@ -71,12 +74,13 @@ def investigation(found: Investigation) -> Chart:
     canvas = Canvas(
         title, time.axis, Axis(from_zero=True), headings=headings, panel_height=210, gap=125
     )
-    canvas.set_axes(_DURATIONS, y=Axis("s", from_zero=True))
+    scale = Scale.of(SECONDS, requests["p99"])
+    canvas.set_axes(_DURATIONS, y=Axis(scale.symbol, from_zero=True))
     errors = 100 * requests["error_ratio"]
-    canvas.add(Line("errors", time.at(moments), errors.to_numpy(), RED, in_legend=False))
+    canvas.add(Line("errors", time.at(moments), errors.to_numpy(), RED, unit="%", in_legend=False))
     for name, colour in (("p50", BLUE), ("p99", BLACK)):
-        durations = requests[name].to_numpy()
-        canvas.add(Line(name, time.at(moments), durations, colour, panel=_DURATIONS))
+        line = Line(name, time.at(moments), scale.at(requests[name]), colour, unit=scale.symbol)
+        canvas.add(replace(line, panel=_DURATIONS))
     if found.start is not None:
         begin, end = time.at(dates(pl.Series([found.start, found.end]), found.clock))
         for panel in (_ERRORS, _DURATIONS):
@@ -170,6 +174,7 @@ def _add_services(canvas: Canvas, services: pl.DataFrame) -> None:
                 is_horizontal=True,
                 labels=labels,
                 panel=_SERVICES,
+                unit="s",
             )
         )
     both_times = services.select("time_per_request_before", "time_per_request")

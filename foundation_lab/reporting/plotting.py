@@ -8,7 +8,6 @@ from functools import wraps
 from typing import Any
 
 from foundation_lab._interface.suggestions import refuse_unknown_keywords
-from foundation_lab.analytics import Changes
 from foundation_lab.analytics.analyses.api import percentiles
 from foundation_lab.analytics.arguments import group_columns
 from foundation_lab.analytics.display import About, about_of
@@ -22,7 +21,6 @@ from foundation_lab.analytics.named_series.windows import round_window
 from foundation_lab.analytics.objectives.frame import table_behind
 from foundation_lab.analytics.plots import streams as stream_plots
 from foundation_lab.analytics.plots.analyses import analysis_chart
-from foundation_lab.analytics.plots.changes import changes
 from foundation_lab.analytics.plots.frames import frame_chart
 from foundation_lab.analytics.plots.objectives import objective_chart
 from foundation_lab.analytics.runs import require_runs, stacked
@@ -70,8 +68,8 @@ def plot(
     """Plot a recording, an analysis result or a time series.
 
     The chart type is chosen to suit the data. An analysis result carries its column, unit and
-    groups, so it usually needs no other arguments. A frame derived from a result loses this
-    metadata, and may need `column` or `by`.
+    groups, so it usually needs no other arguments. Plot the result rather than its `frame`, which
+    lacks this metadata and may need `column` or `by`.
 
     Args:
         result: A recording, the path of a saved run or a log, any result of `lab`, or a frame from
@@ -120,6 +118,20 @@ def plot(
     return chart.retitled(title)
 
 
+def investigation(found: Any) -> Chart:
+    """Return the figure of `lab.investigate`.
+
+    The upper panels show errors and latency of the requests, with the changed period in red, and
+    faults, deployments and alerts as marks. The lowest one shows the time that requests spent in
+    each service and in transit to it, before and during the change; the likeliest cause is first.
+
+    If the answer rests on logs or metrics alone, the chart shows the strength of their clues.
+    """
+    from foundation_lab.investigation import chart  # noqa: PLC0415  (an add-on)
+
+    return chart.investigation(found)
+
+
 def _of_request(recording: object, request: Any, *, journey: bool) -> Chart:
     if not isinstance(recording, Recording):
         argument = "journey=True" if request is None else f"request={request!r}"
@@ -138,8 +150,6 @@ def _of_anything(
 ) -> Chart:
     if isinstance(result, Mapping):
         return _of_runs(result, series, column, by, time)
-    if isinstance(result, Changes):
-        return changes(result)
     sample = text_of_sample_rate(dataframes.sample_rate_of(result))
     about = about_of(result) or About()
     if isinstance(result, Recording):

@@ -12,7 +12,6 @@ if TYPE_CHECKING:
     from collections.abc import Iterable
 
     from foundation_lab.charts.drawing.timeline import Timeline
-    from foundation_lab.measures.items import Numbers
     from foundation_lab.measures.measure import Figures
 
 _LOWER_BOUNDS: Final = "where work was still unfinished, the lines are lower bounds or have gaps"
@@ -31,10 +30,3 @@ def notes_on_bounds(measured: Iterable[Figures]) -> list[str]:
         for name, low in figures.low.items()
     )
     return [_LOWER_BOUNDS] if is_bound else []
-
-
-def marker_sizes(values: Numbers) -> list[int]:
-    """Return the marker sizes: only a value between two gaps needs a marker to be visible."""
-    known = np.pad(~np.isnan(values), 1)
-    is_alone = known[1:-1] & ~known[:-2] & ~known[2:]
-    return [6 if alone else 0 for alone in is_alone]

@@ -30,7 +30,7 @@ from foundation_lab.charts.drawing.marks import (
     Series,
     Share,
 )
-from foundation_lab.charts.drawing.texts import LONGEST_TITLE, shortened
+from foundation_lab.charts.drawing.texts import shortened
 from foundation_lab.charts.drawing.thinning import thinned
 from foundation_lab.charts.drawing.time_units import in_own_units
 from foundation_lab.charts.drawing.timeline import TimeColumn, Timeline
@@ -110,12 +110,6 @@ class Canvas:
         """Give a panel an axis of its own."""
         old = self._panels[panel]
         self._panels[panel] = replace(old, x=x or old.x, y=y or old.y)
-
-    def set_heading(self, panel: int, heading: str) -> None:
-        """Give a panel another heading."""
-        self._panels[panel] = replace(
-            self._panels[panel], heading=shortened(heading, LONGEST_TITLE)
-        )
 
     def add(self, mark: Mark) -> None:
         """Add a mark. Of too many points, those that keep its shape remain, and a note says so.

@@ -284,11 +284,6 @@ def period(
     return Box(*corners, colour, outline=outline, panel=panel)
 
 
-def horizontal_rule(y: Value, colour: str, *, panel: int = 0) -> Rule:
-    """Return a dashed line across a panel."""
-    return Rule(Position(Share(0), y), Position(Share(1), y), colour, panel=panel)
-
-
 def vertical_rule(x: Value, colour: str, *, panel: int = 0) -> Rule:
     """Return a dashed line from the bottom of a panel to its top."""
     return Rule(Position(x, Share(0)), Position(x, Share(1)), colour, panel=panel)

@@ -6,11 +6,12 @@ shortens names, and adds a note if it leaves something out.
 
 - `lines`: panels of curves over time or over a parameter. `curves` has their data types.
 - `grid`: rows of small panels over time.
-- `lanes`: states over time, with a row for each subject.
+- `lanes`: states and events over time, with a row for each subject.
 - `dots`: estimates with intervals, in named rows.
 - `bars`: lengths in named rows, and histograms.
 - `heat_map`: counts over time, and tables of coloured cells.
-- `graph`: boxes and arrows.
+- `graph`: nodes and arrows.
+- `waterfall`, `sequence`: the calls of a request, and the messages between agents.
 - `waterfall`: nested spans of time, such as the calls of a request.
 - `sequence`: messages between lifelines.
 """

@@ -152,7 +152,10 @@ class Pen:
                 self._notes.append(note)
         marker = Marker(3 if len(kept) > MAX_POINTS // 10 else 5)
         dots = Points(line.name, x[kept], y[kept], translucent(line.colour, 0.6), **_tooltip(line))
-        return replace(dots, marker=marker, texts=() if work is None else tooltips_of(work[kept]))
+        if work is not None:  # only the dots that are drawn need a text
+            return replace(dots, marker=marker, texts=tooltips_of(work[kept]))
+        texts = [line.texts[place] for place in kept] if line.texts else ()
+        return replace(dots, marker=marker, texts=texts)
 
     def _over_parameter(self, curve: Curve, line: Line, scale: Scale, panel: Panel) -> CurveMark:
         dots = Points(line.name, line.x, line.y, line.colour, **_tooltip(line))

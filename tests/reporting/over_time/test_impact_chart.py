@@ -29,12 +29,12 @@ def of_food_delivery():
 def test_each_harm_to_each_stream_has_a_panel_and_the_title_is_the_headline():
     chart = of_food_delivery()
     assert [panel.heading for panel in chart.panels] == [
-        "orders requests: failed per second",
-        "orders requests: mean latency excluding failures (ms)",
-        "dispatch_jobs messages: mean latency excluding failures (s)",
-        "dispatch_jobs messages: begun per second",
-        "contract_net tenders: mean latency excluding failures (s)",
-        "contract_net tenders: begun per second",
+        "orders requests: failed",
+        "orders requests: mean latency excluding failures",
+        "dispatch_jobs messages: mean latency excluding failures",
+        "dispatch_jobs messages: begun",
+        "contract_net tenders: mean latency excluding failures",
+        "contract_net tenders: begun",
     ]
     assert chart.finding.startswith("payments errors (30–50 s) caused ")
 

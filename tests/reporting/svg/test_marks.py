@@ -21,8 +21,9 @@ from foundation_lab.charts.drawing.marks import (
     Marker,
     Points,
     Position,
+    Rule,
+    Share,
     Steps,
-    horizontal_rule,
     period,
     vertical_rule,
 )
@@ -218,7 +219,11 @@ def test_cells_of_categories_have_their_labels(draw):
 @pytest.mark.parametrize("scale", ["linear", "log"])
 def test_guides_lie_at_their_values(draw, scale):
     axis = Axis(scale=scale, range=(1, 10))
-    guides = [period(2, 5, RED), horizontal_rule(3, RED), vertical_rule(7, RED)]
+    guides = [
+        period(2, 5, RED),
+        Rule(Position(Share(0), 3), Position(Share(1), 3), RED),
+        vertical_rule(7, RED),
+    ]
     drawn = draw(chart_of(Points("m", [1], [1]), x=axis, y=axis, guides=guides))
     assert_near(list(map(box, drawn.guides())), [(2, 5, 1, 10), (1, 10, 3, 3), (7, 7, 1, 10)])
 
