@@ -39,6 +39,8 @@ from foundation_lab.reporting.findings.requests import USUAL_FAILURES
 if TYPE_CHECKING:
     from collections.abc import Container, Iterator
 
+    from numpy.typing import NDArray
+
     from foundation_lab.analytics.streams.streams import Stream
     from foundation_lab.recording.recording import Recording
     from foundation_lab.recording.work.kinds import Work
@@ -165,13 +167,19 @@ def _background(evidence: Evidence, stream: Stream) -> tuple[Metrics, Scope]:
     rerun, own = evidence.faults.counterfactual, _outside_faults(evidence, stream)
     if rerun is not None and stream.kind.name in rerun.ledger.items:
         work = rerun.ledger.items[stream.kind.name].of_group(stream.group)
-        usual = _losses_in(work, rerun.ledger.horizon)
+        usual = _losses_in(work, evidence.recording, rerun.ledger.horizon)
         if usual.stuck or (usual.error_rate > USUAL_FAILURES and not own.stuck):
             return usual, "rerun"
-    return own, "run" if own.started == len(stream.items) else "outside the faults"
+    is_whole = not _is_in_fault_table(evidence, stream).any()
+    return own, "run" if is_whole else "outside the faults"
 
 
 def _outside_faults(evidence: Evidence, stream: Stream) -> Metrics:
+    run = evidence.recording
+    return _losses_in(stream.items[~_is_in_fault_table(evidence, stream)], run, run.horizon)
+
+
+def _is_in_fault_table(evidence: Evidence, stream: Stream) -> NDArray[np.bool_]:
     starts, horizon = stream.items.start + ROUNDING, evidence.recording.horizon
     is_shown = np.zeros(len(starts), dtype=bool)
     for row in evidence.faults.rows:
@@ -179,13 +187,18 @@ def _outside_faults(evidence: Evidence, stream: Stream) -> Metrics:
         if row.is_harmed and is_of_stream:
             end = np.inf if row.end >= horizon[1] else row.end
             is_shown[slice(*starts.searchsorted([row.start, end]))] = True
-    return _losses_in(stream.items[~is_shown], horizon)
+    return is_shown
 
 
-def _losses_in(work: Items, horizon: tuple[float, float]) -> Metrics:
-    """Return the metrics with overdue work as `stuck`, which is reported as never finished."""
+def _losses_in(work: Items, run: Recording, horizon: tuple[float, float]) -> Metrics:
+    """Return the metrics with overdue work as `stuck`, which is reported as never finished.
+
+    Like the tables beside the findings, they exclude the warm-up.
+    """
     work = work.with_state(work.is_in(State.OVERDUE), State.STUCK)
-    return measure_stream(work.with_state(work.is_in(State.DRAINING), State.IN_FLIGHT), horizon)
+    work = work.with_state(work.is_in(State.DRAINING), State.IN_FLIGHT)
+    start = -np.inf if run.facts.warm_up is None else run.facts.warm_up
+    return measure_stream(work, horizon, start)
 
 
 def _held_up(work: Work) -> Iterator[Problem]:

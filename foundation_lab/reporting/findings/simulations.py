@@ -57,6 +57,7 @@ _SYMPTOMS: Final = {
     "late": "{affected:,} of {total} were delayed past the end of the run, taking up to {duration}",
     "backlog": "the run ended with a backlog: {affected:,} of {total} were still waiting",
 }
+_FAILED_OR_STUCK: Final = "{affected:,} of {total} failed or never finished ({share})"
 _SCOPES: Final = {
     "run": "",
     "outside the faults": "outside the faults, ",
@@ -223,15 +224,21 @@ def _lines(problems: list[Problem], clock: Clock) -> list[str]:
     lines = []
     for symptom in dict.fromkeys(problem.symptom for problem in problems):
         alike = [problem for problem in problems if problem.symptom == symptom]
-        lines += [_clause(problem, clock) for problem in alike[:LISTED]]
+        lines += [_clause(problem, problems, clock) for problem in alike[:LISTED]]
         if others := alike[LISTED:]:
             lines[-1] += f"; likewise {count_text(len(others), 'more stream')}"
     return lines
 
 
-def _clause(problem: Problem, clock: Clock) -> str:
-    noun = noun_of(problem.kind, problem.group)
-    return _SCOPES[problem.scope] + _SYMPTOMS[problem.symptom].format(
+def _clause(problem: Problem, problems: list[Problem], clock: Clock) -> str:
+    noun, template = noun_of(problem.kind, problem.group), _SYMPTOMS[problem.symptom]
+    if problem.symptom == "failed":
+        # The overview counts stuck work as failed, so this line must give the same sum.
+        stream = "stuck", problem.kind, problem.group
+        if stuck := next((each for each in problems if each[:3] == stream), None):
+            problem = problem._replace(affected=problem.affected + stuck.affected)
+            template = _FAILED_OR_STUCK
+    return _SCOPES[problem.scope] + template.format(
         noun=noun,
         affected=problem.affected,
         total=count_text(problem.total, noun),
