@@ -45,6 +45,7 @@ if TYPE_CHECKING:
     from foundation_lab.units.clock import Clock
 
 _MAJORITY: Final = 0.5
+"""A bottleneck below this utilisation and share of the latency has headroom."""
 
 _MOST_DEFECTS: Final = 2
 """The number of defects that open the report. The rest are cautions."""

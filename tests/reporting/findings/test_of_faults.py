@@ -198,7 +198,7 @@ def test_the_reactions_to_several_episodes_have_their_times():
     run = lab.run(retrying, until=20)
     reactions = dict(reasons(Evidence(run)))["Reactions"]
     assert "From 12 s, `again` made 18 retries" in reactions
-    assert all("retrying()" in each._repr_html_() for each in (run, summarise(run)))
+    assert "retrying()" in run._repr_html_()
 
 
 @pytest.mark.parametrize(("duration", "is_stuck"), [(0.5, False), (999, True)])

@@ -129,7 +129,9 @@ def test_steady_rise_and_other_periods_follow_the_change(told):
     assert why["Other periods"] == "09:00:01 to 09:00:05 UTC (probably db)."
 
 
-def test_recording_without_a_change_is_described_by_what_was_examined(told):
+def test_recording_without_a_change_is_described_by_what_was_examined(told, monkeypatch):
+    monkeypatch.setattr(Evidence, "has_streams", False)  # the analyses would find the incident
+
     def said(known=None, errors=0.0, **changes):
         calm = {"start": None, "end": None, "during": told.found.during._replace(errors=errors)}
         empty = {name: getattr(told.found, name).clear() for name in ("clues", "other_changes")}

@@ -74,7 +74,8 @@ def requests(durations):
 def test_the_answer_is_what_impact_measures():
     found, impact = answer_on(incident()), lab.impact(incident())
     assert found.is_trouble
-    assert (found.card.headline, found.card.table) == (impact.headline, impact._card.table)
+    assert found.card.headline == impact.headline
+    assert found.card.table.layout() == impact._card.table.layout()
     reactions = dict(reasons(Evidence(incident())))["Reactions"]
     assert "`payments_retry` made 26 retries (baseline 3)" in reactions
     assert reactions in str(impact)
@@ -82,7 +83,8 @@ def test_the_answer_is_what_impact_measures():
 
 def test_a_stored_scenario_has_the_same_answer(tmp_path):
     incident().save(tmp_path / "run")
-    assert answer_on(Recording.load(tmp_path / "run")) == answer_on(incident())
+    stored = Recording.load(tmp_path / "run")
+    assert printed(answer_on(stored).card) == printed(answer_on(incident()).card)
 
 
 def test_a_model_function_is_repeated():

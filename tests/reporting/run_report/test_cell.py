@@ -12,6 +12,7 @@ from foundation_lab.recording.recording import Recording
 from foundation_lab.reporting import summarise, tables
 from foundation_lab.reporting.run_report import cell, tables as table_sections
 from foundation_lab.telemetry.events.request import Finished
+from tests.reporting.pages import read_table, render
 from tests.reporting.worlds import play
 
 
@@ -39,8 +40,7 @@ def test_an_import_shows_its_answer_figures_and_routes():
 
 def test_an_import_shows_nothing_that_only_a_simulation_has():
     recording = log()
-    summary = summarise(recording)
-    headings = " ".join(column.name for table in tables(summary) for column in table.columns)
+    headings = " ".join(read_table(render(recording), "clients")[0])
     for text in (text_of(recording), headings):
         assert not re.search(r"seed|virtual|complete|in flight|\bsent|started", text)
     assert "2026-03-02 10:00:00 to 10:01:40 UTC" in text_of(recording)

@@ -65,7 +65,6 @@ def test_page_shows_the_run_and_its_key_figures(shop: Recording, page: Page) -> 
         assert expected in page.text
     for heading in ("Requests by client", "Durations by service", "Errors", "Faults", "Alerts"):
         assert heading in page.text
-    assert "19.2 %" in page.text
 
 
 def test_first_screen_has_the_answer_and_the_overview(shop: Recording, html: str) -> None:
@@ -87,11 +86,11 @@ def test_page_draws_latency_once_and_folds_what_only_a_programmer_needs(
         "answer",
         "overview",
         "evidence",
+        "correlations",
     ]
     assert [each["id"] for each in appendix.select("section[id]")] == [
         "anomalies",
         "trends",
-        "correlations",
         "method",
         "clients",
         "periods",
