@@ -11,7 +11,7 @@ from collections import defaultdict
 from itertools import takewhile
 from typing import TYPE_CHECKING, Final
 
-from foundation_lab.charts.drawing.texts import LONGEST_NAME, shortened
+from foundation_lab.charts.drawing.texts import LONGEST_NAME, start_of
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
@@ -34,7 +34,7 @@ def labels_of(names: Iterable[str], longest: int = LONGEST_NAME) -> dict[str, st
     >>> [*labels_of(["checkout in Europe", "checkout in Asia", "search by title"], 9).values()]
     ['checkout…Europe', 'checkout…Asia', 'search b…']
     """
-    labels = {name: shortened(name, longest) for name in names}
+    labels = {name: start_of(name, longest) for name in names}
     alike = defaultdict(list)
     for name, label in labels.items():
         alike[label].append(name)
@@ -43,7 +43,7 @@ def labels_of(names: Iterable[str], longest: int = LONGEST_NAME) -> dict[str, st
         # Start at a word, or a little before the difference if the word is long.
         start = max(shared.rfind(" ") + 1, len(shared) - _LONGEST_ENDING // 2, longest - 1)
         for name in group if len(group) > 1 else ():
-            labels[name] = label + shortened(name[start:], _LONGEST_ENDING)
+            labels[name] = label + start_of(name[start:], _LONGEST_ENDING)
     return dict(zip(labels, numbered([*labels.values()]), strict=True))
 
 
@@ -69,6 +69,17 @@ def split_at_difference(labels: Sequence[str]) -> list[tuple[str, str]]:
         at = len(label) if is_distinct else len(_LAST_WORD.sub("", prefix))
         parts.append((label[:at], label[at:]))
     return parts
+
+
+def fitted(labels: Sequence[str], longest: int) -> list[str]:
+    """Return labels of at most `longest` characters, whose starts give way before their ends.
+
+    >>> fitted(["mobile_client_eu", "mobile_client_us", "nightly_batch"], 8)
+    ['mobil…eu', 'mobil…us', 'nightly…']
+    """
+    parts = split_at_difference(labels)
+    starts = (start_of(start, max(longest - len(end), 2)) + end for start, end in parts)
+    return [start_of(label, longest) for label in starts]
 
 
 def row_labels(names: Sequence[str], longest: int = LONGEST_NAME) -> list[str]:

@@ -37,9 +37,20 @@ _LINE_HEIGHT: Final = 1.35
 def shortened(text: str, longest: int = LONGEST_NAME) -> str:
     """Return a text in one line, with at most `longest` characters.
 
-    >>> shortened("checkout", 6)
-    'check…'
+    A name without spaces keeps its end too, because that is where similar names differ.
+
+    >>> shortened("checkout_in_europe", 10), shortened("checkout in Europe", 10)
+    ('checko…ope', 'checkout …')
     """
+    line = text.replace("\n", " ")
+    if len(line) <= longest or " " in line:
+        return start_of(line, longest)
+    end = longest // 3
+    return start_of(line, longest - end) + line[len(line) - end :]
+
+
+def start_of(text: str, longest: int) -> str:
+    """Return the first characters of a text in one line, with an ellipsis if there are more."""
     line = text.replace("\n", " ")
     return line if len(line) <= longest else f"{line[: longest - 1]}…"
 

@@ -37,7 +37,9 @@ if TYPE_CHECKING:
 
 _TICKS: Final = 5
 _TICKS_IN_GRID: Final = 4
-_MOST_COLUMN_NAMES: Final = 12
+_MOST_COLUMN_NAMES: Final = 16
+_MOST_LEVEL_NAMES: Final = 3
+"""With more columns, their names stand upright on a narrow screen."""
 _TICKS_WHEN_ZOOMED: Final = (12, 40, 120)
 """The ticks of the whole axis in ever finer sets, from which the script picks one."""
 
@@ -83,6 +85,7 @@ class _Cell(NamedTuple):
         guides: Those within the panel.
         margins: The labels beside it, by the side.
         height: In pixels.
+        width: The pixels of a drawing, such as a graph, which keeps its shape as it shrinks.
     """
 
     panel: Panel
@@ -91,6 +94,7 @@ class _Cell(NamedTuple):
     guides: Sequence[Guide]
     margins: dict[str, list[Label]]
     height: int
+    width: int | None
 
     @property
     def is_sharing(self) -> bool:
@@ -128,12 +132,12 @@ def layout_of(chart: Chart, title: str) -> Layout:
     texts = [title, "    ".join(f"MM{key.text}" for key in keys), notes]
     height = sum(_lines(text, PICTURE_WIDTH) * _NAME for text in texts) + 3 * _LINE
     height += sum(_height(row, columns) for row in rows)
-    style = _sizes(rows, columns)
+    style = _sizes(rows)
     # Stacked panels share the axis below the last one, so they shrink to fit on one sheet.
     if columns == 1 and _PRINTED_HEIGHT < height <= 2 * _PRINTED_HEIGHT:
         style += f";--fit:{_PRINTED_HEIGHT / height:.2f}"
 
-    drawn = "".join(_row(row, columns, periods) for row in rows)
+    drawn = "".join(_row(row, rows, periods) for row in rows)
     html = (
         f'<div class="plot themed" style="{style}">'
         + (f'<p class="title">{safe(title)}</p>' if title else "")
@@ -170,7 +174,11 @@ def _rows(chart: Chart) -> list[list[_Cell]]:
                 margins[side].append(guide)
             else:
                 guides.append(guide)
-        row.append(_Cell(panel, plot, y, guides, margins, height))
+        width = None
+        if chart.width and not (chart.panels[1:] or panel.x.is_visible or panel.y.is_visible):
+            across, down = (abs(each.number_at(1) - each.number_at(0)) for each in (plot.x, plot.y))
+            width = round(min(chart.width, height * across / down))
+        row.append(_Cell(panel, plot, y, guides, margins, height, width))
     return [rows[place] for place in sorted(rows)]
 
 
@@ -200,21 +208,29 @@ def _belongs_to(guide: Guide, panel: int) -> bool:
 # -- Rows and panels -------------------------------------------------------------------------------
 
 
-def _row(row: Sequence[_Cell], columns: int, periods: Sequence[_Period]) -> str:
+def _row(row: Sequence[_Cell], rows: Sequence[Sequence[_Cell]], periods: Sequence[_Period]) -> str:
+    """Return a row that lines up with the other `rows` with names, or with those without."""
+    labelled = [each for each in rows if each[0].panel.x.is_visible] or rows
+    is_named = (row if row[0].panel.x.is_visible else labelled[0])[0].y.has_names
+    columns = max(len(each) for each in labelled if each[0].y.has_names == is_named)
     name = f"<b>{safe(row[0].panel.row)}</b>" if row[0].panel.row else ""
     cells = "".join(_cell(cell, columns, periods) for cell in row)
-    style = "panels" + " named" * row[0].y.has_names + " several" * (columns > 1)
-    return f'<div class="{style}">{name}{cells}</div>'
+    style = "panels" + " named" * is_named + " several" * (columns > 1)
+    return f'<div class="{style}" style="--columns:{columns}">{name}{cells}</div>'
 
 
 def _cell(cell: _Cell, columns: int, periods: Sequence[_Period]) -> str:
     panel, heading = cell.panel, _heading(cell.panel)
-    frame = Frame(cell.plot, PICTURE_WIDTH / columns, cell.height)
+    frame = Frame(cell.plot, cell.width or PICTURE_WIDTH / columns, cell.height)
     marks = frame.grid((), cell.ticks) + frame.content(cell.guides)
     remarks = frame.remarks(cell.guides)
-    content = "".join(map(_stripe, periods)) + f'<svg class="marks">{marks}</svg>'
-    content += f"<svg>{remarks}</svg>" if remarks else ""
-    above = f"<small>{'<br/>'.join(map(safe, heading.splitlines()))}</small>" if heading else ""
+    size, box = f"height:{cell.height}px", ""
+    if cell.width:
+        size = f"max-width:{cell.width}px;aspect-ratio:{cell.width}/{cell.height};margin:0 auto"
+        box = f' viewBox="0 0 {cell.width} {cell.height}"'
+    content = "".join(map(_stripe, periods)) + f'<svg class="marks"{box}>{marks}</svg>'
+    content += f"<svg{box}>{remarks}</svg>" if remarks else ""
+    above = f"<small>{_in_lines(heading)}</small>" if heading else ""
     if top := cell.margins["top"]:
         above += _names([Tick(share_of(each.at.x, cell.plot.x), each.text) for each in top])
     room = f' style="padding-bottom:{_room_above(cell)}px"' if _room_above(cell) else ""
@@ -223,9 +239,13 @@ def _cell(cell: _Cell, columns: int, periods: Sequence[_Period]) -> str:
     return (
         f'<div class="{style}"><div class="above"{room}>{above}</div>'
         f'<div class="panel" tabindex="0" role="group" aria-label="{safe(label)}" '
-        f'style="height:{cell.height}px">{_y_axis(cell)}{_results(cell)}'
+        f'style="{size}">{_y_axis(cell)}{_results(cell)}'
         f'<div class="zoom"><div>{content}</div></div></div>{_x_axis(cell, columns)}</div>'
     )
+
+
+def _in_lines(text: str) -> str:
+    return "<br/>".join(map(safe, text.splitlines()))
 
 
 def _room_above(cell: _Cell) -> int:
@@ -241,9 +261,9 @@ def _heading(panel: Panel) -> str:
 
 def _y_axis(cell: _Cell) -> str:
     ticks, indents = cell.ticks, _indents(cell)
-    texts = [safe(tick.text) for tick in ticks]
+    texts = [_in_lines(tick.text) for tick in ticks]
     if cell.y.has_names:  # where room is short, the start of a name gives way before its end
-        parts = split_at_difference([tick.text for tick in ticks])
+        parts = split_at_difference([tick.text.replace("\n", " ") for tick in ticks])
         texts = [f"<s>{safe(start)}</s>{end and f'<u>{safe(end)}</u>'}" for start, end in parts]
     labels = ""
     for n, (tick, text) in enumerate(zip(ticks, texts, strict=True)):
@@ -281,7 +301,7 @@ def _x_axis(cell: _Cell, columns: int) -> str:
     ticks = x.ticks(_TICKS if columns == 1 else _TICKS_IN_GRID)
     least = max((text_width(tick.text, _TEXT) for tick in ticks), default=0) / _gap(ticks)
     labels = "".join(
-        f'<span style="left:{100 * share:z.1f}%">{safe(text)}</span>' for share, text in ticks
+        f'<span style="left:{100 * share:z.1f}%">{_in_lines(text)}</span>' for share, text in ticks
     )
     axis = f'<div class="axis" style="--least:{least:.0f}px">{labels}</div>'
     if x.has_names and least > _NARROW_PANEL / columns:
@@ -299,10 +319,11 @@ def _names(ticks: Sequence[Tick]) -> str:
     step = math.ceil(len(ticks) / _MOST_COLUMN_NAMES)
     width = 100 * _gap(ticks) * step
     labels = "".join(
-        f'<span style="margin-left:{100 * share - width / 2:z.1f}%">{safe(text)}</span>'
+        f'<span style="margin-left:{100 * share - width / 2:z.1f}%">{_in_lines(text)}</span>'
         for share, text in ticks[::step]
     )
-    return f'<div class="names" style="--each:{width:.1f}%">{labels}</div>'
+    style = "names many" if len(ticks) > _MOST_LEVEL_NAMES else "names"
+    return f'<div class="{style}" style="--each:{width:.1f}%">{labels}</div>'
 
 
 def _x_title(panel: Panel) -> str:
@@ -317,7 +338,7 @@ def _x_title(panel: Panel) -> str:
 # -- Sizes -----------------------------------------------------------------------------------------
 
 
-def _sizes(rows: Sequence[Sequence[_Cell]], columns: int) -> str:
+def _sizes(rows: Sequence[Sequence[_Cell]]) -> str:
     """Return the room beside the panels, which is the same in all rows so that they line up."""
     numbers, names, overhang = 0.0, 0.0, 0.0
     for cell in (cell for row in rows for cell in row):
@@ -333,7 +354,7 @@ def _sizes(rows: Sequence[Sequence[_Cell]], columns: int) -> str:
         "names": _USUAL_TEXT * names + _BESIDE_LABELS if names else 0,
         "overhang": min(overhang, _WIDEST_OVERHANG),
     }
-    return f"--columns:{columns}" + "".join(f";--{name}:{px:.0f}px" for name, px in sizes.items())
+    return ";".join(f"--{name}:{px:.0f}px" for name, px in sizes.items())
 
 
 def _overhangs(plot: Plot) -> Iterator[float]:

@@ -7,8 +7,9 @@ from typing import Final, NamedTuple
 from foundation_lab.charts.drawing.chart import USUAL_MARGINS, Chart, Panel
 from foundation_lab.charts.drawing.heading import TITLE_SIZE, headings_of, with_heading_wrapped
 from foundation_lab.charts.drawing.incidents import with_incidents_drawn
+from foundation_lab.charts.drawing.labels import fitted
 from foundation_lab.charts.drawing.scales import Tick
-from foundation_lab.charts.drawing.texts import shortened, text_height, text_width
+from foundation_lab.charts.drawing.texts import text_height, text_width
 from foundation_lab.charts.palette import SOFT, WHITE
 from foundation_lab.charts.svg import elements
 from foundation_lab.charts.svg.coordinates import Plot, plots_of
@@ -146,8 +147,10 @@ def _x_labels(panel: Panel, plot: Plot, area: Area) -> str:
     characters = max(2, int(area.width / max(len(ticks), 1) / text_width("0")))
     y = area.bottom + _X_LABELS_BELOW
     labels = (
-        text(shortened(tick.text, characters), area.left + tick.share * area.width, y)
-        for tick in ticks
+        text(label, area.left + tick.share * area.width, y)
+        for tick, label in zip(
+            ticks, fitted([tick.text for tick in ticks], characters), strict=True
+        )
     )
     title = text(panel.x.full_title, area.left + area.width / 2, area.bottom + _X_TITLE_BELOW)
     return f'<g class="x-axis">{"".join(labels)}</g>{title}'

@@ -26,7 +26,6 @@ if TYPE_CHECKING:
     from foundation_lab.measures.items import Items
     from foundation_lab.recording.recording import Recording
     from foundation_lab.units.clock import Clock
-    from foundation_lab.units.formatting import Unit
 
 Row: TypeAlias = dict[str, Any]
 
@@ -89,7 +88,8 @@ class Windows:
             dates = Scale.between(np.datetime64(first), np.datetime64(last), "date")
             return dates.ticks(most)
         if unit := self.clock._unit:
-            return ticks_in(unit, *ends, most + 1)
+            in_unit = Scale.between(ends[0] / unit.seconds, ends[1] / unit.seconds)
+            return in_unit.ticks(most + 1, lambda time: f"{time:,.10g} {unit.symbol}")
         if self.span >= _HOUR:
             step = nice_width(self.span, most + 1)  # such labels are plain numbers of seconds
         late = 0 if start is None else start.microsecond / 1e6  # the start after a full second
@@ -122,12 +122,6 @@ class Windows:
         """Return the bands of `faults`."""
         bands = [self.band(each["start"], each["end"], each["text"]) for each in faults]
         return "".join(bands)
-
-
-def ticks_in(unit: Unit, begin: float, end: float, most: int) -> list[Tick]:
-    """Return labels such as ``10 h`` for round times between two seconds."""
-    scale = Scale.between(begin / unit.seconds, end / unit.seconds)
-    return scale.ticks(most, lambda time: f"{time:,.10g} {unit.symbol}")
 
 
 def fault_legend(faults: list[Row]) -> list[tuple[str, str]]:
