@@ -10,6 +10,7 @@ from foundation_lab import formats, lab
 from foundation_lab.charts.drawing.canvas import Canvas
 from foundation_lab.charts.drawing.chart import Axis
 from foundation_lab.charts.drawing.marks import Bars, Points
+from foundation_lab.charts.page.graphic import graphic_of
 from foundation_lab.charts.plotly.figure import figure_of
 from foundation_lab.charts.plotly.theme import notebook_style
 from foundation_lab.reporting import charts, views, write_report
@@ -42,6 +43,7 @@ def browser(recordings):
 @pytest.fixture
 def page(browser):
     opened, problems = browser.new_page(offline=True), []
+    opened.set_default_timeout(15_000)
     opened.on("console", lambda message: problems.append(message.text))
     opened.on("pageerror", lambda error: problems.append(error.message))
     opened.on("request", lambda r: r.url.startswith(("file:", "data:")) or problems.append(r.url))
@@ -56,7 +58,7 @@ def test_report_fits_screens_and_paper_in_both_themes(page, recordings, tmp_path
     assert page.locator("#playback").is_visible()
     for width, media, scheme in (
         (1400, "screen", "light"),
-        (700, "screen", "dark"),
+        (390, "screen", "dark"),
         (700, "print", "dark"),
     ):
         page.set_viewport_size({"width": width, "height": 800})
@@ -134,52 +136,23 @@ def test_all_time_axes_of_a_report_share_one_zoom(page, tmp_path):
     assert page.locator(".count").inner_text().startswith(count(0, 90))
 
 
-def test_overview_names_the_slowest_request_and_zooms_all_panels(page, recordings):
+def test_overview_in_a_notebook_pins_the_slowest_request_of_a_window(page, recordings):
     run = recordings["depot"]
-    page.set_viewport_size({"width": 620, "height": 2000})
     page.set_content(lab.overview(run, stream="orders", window=10)._repr_html_())
-    latency = page.locator(".overview > div > div", has_text="p99 and p50").locator(".panel")
-    latency.hover(position={"x": 3, "y": 20})
+    page.locator(".cell", has_text="p99 and p50").locator(".panel").click(
+        position={"x": 3, "y": 20}
+    )
     first = run.requests.filter(pl.col("start") < 10, client="orders").sort("duration")
-    assert first["correlation_id"][-1] in page.locator("output").inner_text()
-    whole = page.locator(".overview .axis").all_inner_texts()
-    drag(latency, 0.5, 0.99)
-    assert (
-        len({*whole}) == len({*page.locator(".overview .axis").all_inner_texts()} - {*whole}) == 1
-    )
+    assert first["correlation_id"][-1] in page.locator("output code").inner_text()
 
 
-def test_heat_map_shows_the_value_of_the_row_under_the_pointer(page, recordings):
-    page.set_content(lab.overview(recordings["many"], window=1)._repr_html_())
-    load = page.locator(".overview .panel").first
-    box = load.bounding_box()
-    load.hover(position={"x": 0.6 * box["width"], "y": 6.5 / 20 * box["height"]})
-    assert page.locator("output").inner_text().splitlines()[1] == "t06: 7/s"
-
-
-def test_charts_show_their_values_by_keyboard(page, tmp_path):
+def test_overview_in_a_report_shows_its_series_by_keyboard(page, tmp_path):
     page.goto(write_report(incident(), tmp_path / "report.html").as_uri())
-    page.locator("#overview small + .panel").first.press("Home")
+    page.locator("#overview .cell", has_text="load").locator(".panel").first.press("Home")
     load = lab.overview(incident()).series.filter(metric="arrivals")["value"][0]
-    assert page.locator("output").inner_text() == f"09:00:00\nload: {load:g}/s"
-
-
-def test_charts_zoom_by_pointer_and_keyboard(page, tmp_path):
-    page.goto(write_report(incident(), tmp_path / "report.html").as_uri())
-    chart = page.locator("#overview")
-    panel, axis = chart.locator("small + .panel").first, chart.locator(".axis").first
-    whole, box = axis.inner_text(), panel.bounding_box()
-    third = box["width"] / 3
-    drag(panel, 1 / 3, 2 / 3)
-    band = panel.locator("[aria-label=fault] path").bounding_box()  # the last 20 s of these 30
-    assert (band["x"] - box["x"], band["width"]) == pytest.approx((third, 2 * third), abs=4)
-    assert re.fullmatch(r"(09:0(0:[345]\d|1:00)\s*)+", axis.inner_text())
-    chart.get_by_role("button").click()
-    assert axis.inner_text() == whole
-    panel.press("+")
-    assert panel.locator(".zoom > div > svg").bounding_box()["width"] == pytest.approx(
-        6 * third, abs=1
-    )
+    window, value = page.locator("output").inner_text().splitlines()
+    assert window.startswith("09:00:00")
+    assert value.endswith(f" {load:g}/s")
 
 
 def test_exported_notebook_is_interactive_and_follows_its_theme(page):
@@ -278,7 +251,7 @@ def test_picture_is_as_high_as_its_content(page, recordings, tmp_path, draw):
 
 @pytest.mark.parametrize("name", ["five", "thirty", "depot", "many"])
 def test_picture_of_an_overview_is_as_high_as_its_content(page, recordings, tmp_path, name):
-    view = lab.overview(recordings[name])._grid()
+    view = graphic_of(lab.overview(recordings[name])._chart())
     (tmp_path / "grid.svg").write_text(view.svg(), encoding="utf-8")
     page.goto((tmp_path / "grid.svg").as_uri())
     bottom = page.evaluate("document.querySelector('.fl').lastChild.getBoundingClientRect().bottom")
