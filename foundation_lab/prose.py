@@ -72,6 +72,15 @@ def code(name: object) -> str:
     return f"`{printable(str(name)).replace('`', chr(39))}`"
 
 
+def of_stream(name: str, noun: str) -> str:
+    """Return a noun preceded by the name of its stream, unless that would say it twice.
+
+    >>> of_stream("web", "request"), of_stream("requests", "request")
+    ('`web` request', 'request')
+    """
+    return noun if name.removesuffix("s") == noun.removesuffix("s") else f"{code(name)} {noun}"
+
+
 def plain(text: str) -> str:
     """Return a sentence without markup, for a plot or a workbook."""
     return CODE.sub(r"\1", text)

@@ -31,7 +31,7 @@ from foundation_lab.lab.comparing import compare as compare
 from foundation_lab.lab.learning import learn as learn
 from foundation_lab.lab.loading import load as load
 from foundation_lab.lab.models import record as record
-from foundation_lab.lab.presenting import plot as plot, report as report
+from foundation_lab.lab.presenting import report as report
 from foundation_lab.lab.reading import (
     read_alertmanager as read_alertmanager,
     read_rules as read_rules,
@@ -47,3 +47,4 @@ from foundation_lab.lab.running import aggregate as aggregate, finish as finish,
 from foundation_lab.learning import Model as Model
 from foundation_lab.recording.aggregates.aggregates import Aggregates as Aggregates
 from foundation_lab.recording.recording import Recording as Recording
+from foundation_lab.reporting.charts import plot as plot

@@ -1,8 +1,7 @@
-"""The names under which `lab` offers figures and reports."""
+"""The name under which `lab` offers reports."""
 
 from foundation_lab.reporting import write_report
-from foundation_lab.reporting.charts import plot
 
-__all__ = ["plot", "report"]
+__all__ = ["report"]
 
 report = write_report

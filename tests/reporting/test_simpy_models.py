@@ -6,11 +6,13 @@ import pytest
 import simpy
 
 from foundation_lab import analytics, lab
+from foundation_lab.analytics.run_tables.simpy_models import model_processes
 from foundation_lab.analytics.run_tables.waiting import finding
-from foundation_lab.reporting import charts, summarise, tables
+from foundation_lab.reporting import charts
 from foundation_lab.reporting.findings.evidence import Evidence
 from foundation_lab.reporting.findings.opening import answer, reasons
 from foundation_lab.reporting.views.resources import resources_of
+from tests.analytics.run_tables.reading import names_of, rows_of
 from tests.reporting.pages import render
 from tests.simulation.simpy_models import stores
 
@@ -86,11 +88,11 @@ def test_part_of_a_run_has_its_own_bottleneck():
 
 def test_lifetimes_leave_out_processes_of_the_warm_up():
     def rows(**options):
-        return {each.name: each.rows for each in tables(summarise(recorded(CLINIC, **options)))}
+        return rows_of(recorded(CLINIC, **options), "model_processes")
 
-    assert rows()["model_processes"][0] == ("visitor", 3, 2, 0, 0, 1, 45, 58.5)
-    assert rows(warm_up=1)["model_processes"][0] == ("visitor", 0, 0, 0, 0, 1, None, None)
-    assert "durations" not in rows()
+    assert rows()[0] == ("visitor", 3, 2, 0, 0, 1, 45, 58.5)
+    assert rows(warm_up=1)[0] == ("visitor", 0, 0, 0, 0, 1, None, None)
+    assert "timings" not in names_of(recorded(CLINIC))
 
 
 def test_picture_draws_level_and_queue_and_shades_the_warm_up():
@@ -132,7 +134,7 @@ def ward(wait_for_a_bed, **options):
         for start in (patient, patient, patient, porter):
             env.process(start())
         env.run(until=20)
-    return summarise(runs[0])
+    return runs[0]
 
 
 @pytest.mark.parametrize(
@@ -145,11 +147,11 @@ def ward(wait_for_a_bed, **options):
     ids=["alone", "with_patience", "twice"],
 )
 def test_bottleneck_has_a_reservation_if_processes_wait_longer_for_plain_events(wait):
-    summary = ward(lambda env, bed: (each for each in wait(env, bed)))
-    text, _ = finding(summary)
+    run = ward(lambda env, bed: (each for each in wait(env, bed)))
+    text, _ = finding(run)
     assert text.startswith("among SimPy's resources, the bottleneck is desk")
     assert "wait longer for plain events (patient: 10 time units on average)" in text
-    assert summary.model_processes[0].mean_event_queue == (11 + 10 + 9) / 20
+    assert model_processes(run)[0].mean_event_queue == (11 + 10 + 9) / 20
 
 
 @pytest.mark.parametrize(
@@ -185,8 +187,8 @@ def test_process_that_has_stopped_for_ever_does_not_wait():
 
 
 def test_waits_for_plain_events_count_from_the_warm_up():
-    summary = ward(lambda env, bed: (each for each in [bed]), warm_up=10)
-    assert summary.model_processes[0].mean_event_queue == 3 * 2 / 10
+    run = ward(lambda env, bed: (each for each in [bed]), warm_up=10)
+    assert model_processes(run)[0].mean_event_queue == 3 * 2 / 10
 
 
 @pytest.mark.parametrize(
@@ -213,16 +215,15 @@ def test_waits_for_plain_events_count_from_the_warm_up():
 )
 def test_store_is_described_in_its_role(build, sentence, role, shown):
     recording = stores.recorded(build, role=role)
-    summary = summarise(recording)
     found = answer_of(recording)
     assert (found.card.headline, found.is_trouble) == (sentence, build is stores.overloaded)
-    assert any(shown in label.text for label in resources_of(recording).guides)
-    assert "Stores of the model" in [table.title for table in tables(summary)]
+    assert shown in render(recording)
+    assert "model_stores" in names_of(recording)
 
 
 def test_plots_show_the_items_of_a_queue_as_those_that_wait():
     recording = stores.recorded(stores.overloaded, role="queue")
     bars = {each.name: each.x[0] for each in lab.plot(analytics.resource_usage(recording)).data}
-    assert (bars["mean wait"], bars["mean queue"]) == (24.5, 25)
+    assert (bars["mean wait"], bars["mean queue length"]) == (24.5, 25)
     _, queue, _ = charts.utilisation(recording, window=50).data
     assert list(queue.y) == [12.5, 37.5]

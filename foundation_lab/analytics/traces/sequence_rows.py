@@ -102,10 +102,8 @@ def rows_of(
         frame = select_messages(source, **filters)
     else:
         frame = messages(source, **filters)
-    rows = [
-        Row("message", row["sent"], _words(row), row, 1)
-        for row in frame.head(MOST_FOLDED).sort("sent", maintain_order=True).iter_rows(named=True)
-    ]
+    first = frame.head(MOST_FOLDED).sort("sent", maintain_order=True).iter_rows(named=True)
+    rows = [Row("message", row["sent"], _words(row), row, 1) for row in map(_masked, first)]
     if rows and not isinstance(source, pl.DataFrame):
         start, end = filters["start"], filters["end"]
         if filters["request"] is None:
@@ -161,6 +159,12 @@ def _title_of(session: dict[str, Any]) -> str:
     if session["duration"] is None:
         return f"{subject} {ending}"
     return f"{subject} {ending} after {duration_text(session['duration'])}"
+
+
+def _masked(message: dict[str, Any]) -> dict[str, Any]:
+    """Return a message without the secrets in its content, which labels and tooltips show."""
+    texts = (name for name in ("body", "truth") if isinstance(message.get(name), str))
+    return message | {name: without_secrets(message[name]) for name in texts}
 
 
 def _words(row: dict[str, Any]) -> str:

@@ -27,7 +27,7 @@ from foundation_lab.experiments.downstream import OF_AGENTS, Traced
 from foundation_lab.experiments.journeys import uses_name
 from foundation_lab.experiments.metrics import Limit
 from foundation_lab.experiments.outcome import Outcome
-from foundation_lab.prose import Note, code
+from foundation_lab.prose import Note, code, of_stream
 from foundation_lab.recording.objectives import names
 from foundation_lab.recording.work.kinds import JOURNEYS, MESSAGES, REQUESTS, SESSIONS
 from foundation_lab.recording.work.leaderless import ELECTED
@@ -245,7 +245,7 @@ def _parts_of(run: Outcome) -> Iterator[tuple[_Stream, Client]]:
     journeys = _prefix_of_journeys(run)
     for work in run.clients:
         aliases = (f"{journeys}.{work.name}", *(() if run.clients[1:] else _OF_ALL_WORK))
-        subject = f"{code(work.name)} requests"
+        subject = of_stream(work.name, "requests")
         yield _Stream(work.name, subject, aliases, _OF_ALL_WORK, REQUESTS.name, work.name), work
     # An objective on journeys has a verdict even if the outcome lacks their counts.
     upstream = (
@@ -261,7 +261,7 @@ def _parts_of(run: Outcome) -> Iterator[tuple[_Stream, Client]]:
                 continue
         yield _Stream(work.name, kind.plural, of_main, upstream, kind.name), work
     for work in run.consumers:
-        subject = f"{code(work.name)} {MESSAGES.plural if of_messages else 'jobs'}"
+        subject = of_stream(work.name, MESSAGES.plural if of_messages else "jobs")
         aliases = () if run.consumers[1:] else of_messages
         totals = of_messages + upstream
         yield _Stream(work.name, subject, aliases, totals, MESSAGES.name, is_consumer=True), work

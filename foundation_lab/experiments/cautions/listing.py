@@ -8,7 +8,7 @@ from typing import Final, TypeAlias
 
 from foundation_lab.analytics.streams.account import Client
 from foundation_lab.experiments.outcome import Outcome
-from foundation_lab.prose import code
+from foundation_lab.prose import code, of_stream
 from foundation_lab.recording.work.kinds import JOURNEYS, MESSAGES, words_for
 
 Settings: TypeAlias = Mapping[str, Sequence[Outcome]]
@@ -20,11 +20,11 @@ _MOST_LISTED: Final = 5
 
 def work_in(outcome: Outcome) -> dict[str, Client]:
     """Return all work of a run by the words for it, such as "`web` requests"."""
-    found = {f"{code(each.name)} requests": each for each in outcome.clients}
+    found = {of_stream(each.name, "requests"): each for each in outcome.clients}
     found |= {kind.plural: work for kind, work in outcome.kinds}
     if outcome.consumers and outcome.work != MESSAGES:
         noun = MESSAGES.plural if found.pop(MESSAGES.plural, None) else "jobs"
-        found |= {f"{code(each.name)} {noun}": each for each in outcome.consumers}
+        found |= {of_stream(each.name, noun): each for each in outcome.consumers}
     for each in outcome.journeys[1:]:
         client = each.name.removeprefix(f"{outcome.journeys[0].name}.")
         is_unnamed = words_for(JOURNEYS, client) == JOURNEYS.plural

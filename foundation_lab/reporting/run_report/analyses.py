@@ -60,7 +60,7 @@ def whole_run(request: Request) -> Iterator[Section]:
     evidence = request.evidence
     if evidence.is_searched:
         table = table_named(request.run, "streams").head(_MOST_STREAMS)
-        yield Section("Whole run", [table])
+        yield Section("Whole run", [table.without({"in flight"})])  # files have only ended work
     elif evidence.has_streams:
         card = evidence.percentiles._card
         yield Section("Whole run", [card.table, Paragraph(card.footer, Role.FOOTER)])

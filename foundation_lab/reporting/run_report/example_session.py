@@ -5,8 +5,6 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Final, NamedTuple
 
-import msgspec
-
 from foundation_lab.analytics.calls.session_causes import Explanation
 from foundation_lab.analytics.calls.session_example import example_session, role_of
 from foundation_lab.analytics.traces.sequence_rows import rows_of, with_ending
@@ -14,7 +12,6 @@ from foundation_lab.charts.drawing.chart import Chart
 from foundation_lab.charts.shapes.sequence import Row, Sequence, places_of
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.sessions.labels import noun_for
-from foundation_lab.recording.texts.secrets import without_secrets
 
 _MOST_EVENTS: Final = 1_000_000
 """Finding the messages of a larger recording would double the time of its report."""
@@ -80,5 +77,4 @@ def _rows(recording: Recording, found: Explanation) -> list[Row]:
     troubled = [each.agent for each in found.obstacles]
     agents = list(dict.fromkeys([session["service"], *troubled, *places_of(rows)]))[:_MOST_AGENTS]
     rows = [row for row in rows if places_of([row]).keys() <= set(agents)][:_MOST_ROWS]
-    rows = with_ending(rows, session)
-    return [msgspec.structs.replace(row, text=without_secrets(row.text)) for row in rows]
+    return with_ending(rows, session)

@@ -14,7 +14,6 @@ from foundation_lab.agents import AgentRegistry, Coordinator, MajorityVote, Netw
 from foundation_lab.charts.palette import GREEN
 from foundation_lab.errors import BackendError
 from foundation_lab.recording.schema import Defect
-from foundation_lab.reporting import summarise
 from foundation_lab.reporting.findings.evidence import Evidence
 from foundation_lab.reporting.findings.opening import answer, reasons
 from tests.reporting.pages import printed, read_table, render, sheets

@@ -26,6 +26,7 @@ def told():
         evidence = copy(usual)
         evidence.search = copy(usual.search)
         evidence.search.found = replace(usual.search.found, **changes)
+        vars(evidence).pop("examples")  # they depend on the period
         for each in (evidence, evidence.search):
             vars(each).update(known or {})
         return answer(evidence), dict(reasons(evidence))

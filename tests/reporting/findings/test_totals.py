@@ -8,7 +8,6 @@ from bs4 import BeautifulSoup
 
 from foundation_lab import formats, lab
 from foundation_lab.investigation.request_totals import totals_of
-from foundation_lab.reporting import summarise
 from foundation_lab.reporting.findings.evidence import Evidence
 from foundation_lab.reporting.findings.opening import answer
 from foundation_lab.reporting.views.latencies import explore
@@ -67,9 +66,8 @@ def test_unknown_outcomes_are_no_success():
     assert "ok" not in page.stripped_strings
     assert "of which 0 failed" not in page.text
     assert "failures are unknown" in explore(recording).body
-    for text in (recording._repr_html_(), summarise(recording)._repr_html_()):
-        assert "unknown" in text
-        assert not re.search(r"100\s%|\bok\b", text)
+    assert "unknown" in recording._repr_html_()
+    assert not re.search(r"100\s%|\bok\b", recording._repr_html_())
     assert "It is unknown how many" in str(lab.investigate(recording.between(10, 390)))
 
 

@@ -9,7 +9,6 @@ import pytest
 from foundation_lab import Simulation, formats, lab
 from foundation_lab.alerting import AlertRule, backtest_series
 from foundation_lab.recording.recording import Recording
-from foundation_lab.reporting import summarise, tables
 from foundation_lab.reporting.run_report import cell, tables as table_sections
 from foundation_lab.telemetry.events.request import Finished
 from tests.reporting.pages import read_table, render

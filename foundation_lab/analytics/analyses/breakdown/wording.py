@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any
 from foundation_lab.analytics.analyses.breakdown.scheduled import DELAYS
 from foundation_lab.analytics.explore.wording.phrases import with_variant
 from foundation_lab.analytics.usage.blocking import NEGLIGIBLE
-from foundation_lab.prose import Note, code
+from foundation_lab.prose import Note, code, of_stream
 from foundation_lab.recording.work.kinds import PROCESSES
 from foundation_lab.units.formatting import first_few, share_text
 
@@ -28,7 +28,7 @@ def headline(rows: Sequence[Row]) -> str:
     if 2 * values["slowest_mixed"] > values["slowest"]:
         place = "waiting or in service at"
     noun = PROCESSES.plural if label.noun == PROCESSES.noun else "journeys"
-    journeys = f"the slowest {code(label.name)} {noun} (mean {total})"
+    journeys = f"the slowest {of_stream(label.name, noun)} (mean {total})"
     stage = code(values["stage"])
     clause = f"{journeys} spend {share} of their time {place} {stage}"
     return with_variant(variant.phrase, clause + _on_delays(values))

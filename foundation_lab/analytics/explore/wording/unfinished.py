@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from foundation_lab.analytics.streams.unfinished import Unfinished
-from foundation_lab.prose import code
+from foundation_lab.prose import code, of_stream
 from foundation_lab.recording.work.kinds import LATENCY, quantity_of
 from foundation_lab.units.formatting import count_text, first_few, joined
 
@@ -75,7 +75,7 @@ def _counted(statement: str, counts: Sequence[tuple[Leftover, int]]) -> list[str
     for (name, noun, _, variant), count in sorted(counts, key=lambda pair: -pair[1]):
         if count:
             item = noun.removeprefix(f"{name} ")  # a custom event's noun includes its name
-            phrases.append(f"{count_text(count, f'{code(name)} {item}')} {variant}".rstrip())
+            phrases.append(f"{count_text(count, of_stream(name, item))} {variant}".rstrip())
     runs = {one.work.runs for one, count in counts if count}
     summed = f" (summed over {max(runs) if len(runs) == 1 else 'all'} runs)" if runs - {1} else ""
     return [f"{statement}: {first_few(phrases, _MOST_NAMED)}{summed}"] if phrases else []
