@@ -101,7 +101,7 @@ function chart(view, data) {
     const box = panel.getBoundingClientRect();
     const x = pointer?.clientX ?? box.left + (box.width * (left + right)) / 2;
     placeBeside(tip, x, pointer?.clientY ?? box.bottom - box.height * (stop.y ?? 0.5), plot);
-    if (isPinned) pageOf(view).dispatchEvent(new CustomEvent("fl-request", { detail: { id: stop.request.id } }));
+    if (isPinned) pageOf(view).dispatchEvent(new CustomEvent("fl-request", { detail: stop.request }));
   }
 
   all(plot, ".panel").forEach((panel, number) => {

@@ -64,8 +64,9 @@ function causeList(causes, texts) {
 }
 
 // Returns the line of Python that draws a request. A string of JSON is also one of Python.
-function codeLine(data, id, isJourney) {
-  const value = `${data.run}.plot(request=${JSON.stringify(id)}${isJourney ? ", journey=True" : ""})`;
+const codeFor = (data, id, isJourney) => `${data.run}.plot(request=${JSON.stringify(id)}${isJourney ? ", journey=True" : ""})`;
+
+function codeLine(value) {
   const onfocus = (event) => event.target.select();
   return element("input", { className: "code control", readOnly: true, ariaLabel: "its trace in Python", value, onfocus });
 }
@@ -78,7 +79,7 @@ function listedRequest([id, window, filters, started, took, failure, spent], tra
     if (!trace) parts.push(element("p", { className: "soft" }, "Its calls are not in this page."));
     if (lacking) parts.push(element("p", { className: "soft" }, `Shorter calls not shown: ${lacking.toLocaleString("en")}.`));
     if (trace) parts.push(...causeList(causes, data.texts));
-    if (id !== null) parts.push(element("small", {}, `correlation_id: ${id}`), codeLine(data, id, isOutlasted));
+    if (id !== null) parts.push(element("small", {}, `correlation_id: ${id}`), codeLine(codeFor(data, id, isOutlasted)));
     return parts;
   }
   let details;
@@ -174,10 +175,10 @@ function explore(view, data) {
 
   // A click in a chart opens its request at the top of the list, until the selection changes.
   let requested;
-  pageOf(view).addEventListener("fl-request", ({ detail: { id } }) => {
+  pageOf(view).addEventListener("fl-request", ({ detail: { id, code: line = codeFor(data, id) } }) => {
     select(+from.value, +to.value);
     requested?.classList.remove("requested");
-    const absent = () => element("div", {}, element("p", {}, `The request ${id} is not in this page. This line draws it:`), codeLine(data, id));
+    const absent = () => element("div", {}, element("p", {}, `The request ${id} is not in this page. This line draws it:`), codeLine(line));
     requested = requests.find((request) => request.id === id)?.row(true) ?? absent();
     requested.classList.add("requested");
     heading.after(requested);
