@@ -5,7 +5,7 @@ from __future__ import annotations
 import sys
 from collections import deque
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
-from weakref import WeakValueDictionary
+from weakref import WeakSet
 
 from foundation_lab.errors import UnknownName
 from foundation_lab.recording.recording import Recording
@@ -18,7 +18,7 @@ _DIGEST_LENGTH: Final = 12
 _TAKEN_NAMES: Final = {"analytics", "lab", "rows", "views"}
 """The names that the offered code defines or imports, which would hide a variable."""
 
-_mentioned: Final[WeakValueDictionary[str, Recording]] = WeakValueDictionary()
+_mentioned: Final[WeakSet[Recording]] = WeakSet()
 
 _unnamed: Final[deque[Recording]] = deque(maxlen=4)
 """Keeps the latest recordings that have no variable, as in ``views.explore(lab.run(...))``."""
@@ -48,7 +48,7 @@ def code_for(recording: Recording) -> Code:
 def code_by_digest(recording: Recording) -> Code:
     """Return code that does not depend on any variable's name, for a file."""
     digest = recording.digest[:_DIGEST_LENGTH]
-    _mentioned[digest] = recording
+    _mentioned.add(recording)
     return Code(
         f"views.run_with_digest({digest!r})", "from foundation_lab.reporting import views; "
     )
@@ -67,10 +67,11 @@ def run_with_digest(digest: str) -> Recording:
         >>> from foundation_lab import lab
         >>> from foundation_lab.reporting import views
         >>> run = lab.run("first_run", until=1)
+        >>> view = views.explore(run)
         >>> views.run_with_digest(run.digest[:12]).digest == run.digest
         True
     """
-    for value in (*_mentioned.values(), *_user_variables().values()):
+    for value in (*_mentioned, *_user_variables().values()):
         if isinstance(value, Recording) and digest and value.digest.startswith(digest):
             return value
     raise UnknownName(

@@ -415,11 +415,10 @@ def test_calls_without_services_have_no_cause():
     assert "the cause is unknown" in answer
 
 
-def test_explore_counts_the_same_requests_in_a_frame_and_has_no_line_of_python():
+def test_explore_counts_the_same_requests_in_a_frame():
     expected, found = views.explore(recording()), views.explore(recording().to_pandas("calls"))
     assert found.data["total"] == expected.data["total"]
     assert sum(found.data["total"]) > 50
-    assert ['type="hidden"' in each.body for each in (found, expected)] == [True, False]
 
 
 def test_calls_without_rows_are_too_few():

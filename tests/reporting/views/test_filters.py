@@ -84,6 +84,16 @@ def test_line_of_python_finds_a_run_for_as_long_as_its_view_exists():
     assert [len(pasted(view.data["source"])) for view in shown] == [*range(3, 10)]
 
 
+def test_line_of_python_tells_frames_apart_and_outlives_an_equal_run():
+    frames = [pl.DataFrame({"time": [5.0], "duration": [1.0], "service": name}) for name in "aba"]
+    shown = [views.explore(frame) for frame in frames]
+    del shown[-1]
+    for count in range(3, 8):
+        views.explore(shop(count))
+    gc.collect()
+    assert [pasted(view.data["source"])["service"].item() for view in shown] == ["a", "b"]
+
+
 def test_run_is_found_by_its_digest_among_the_variables():
     cell = {"views": views, "monday": shop(2)}
     assert eval("views.run_with_digest(monday.digest[:12])", cell) is cell["monday"]
