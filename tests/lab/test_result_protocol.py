@@ -8,7 +8,7 @@ import pytest
 
 from foundation_lab import lab
 from foundation_lab.alerting import AlertRule
-from foundation_lab.documents.former_result import Result
+from foundation_lab.documents.result import Result
 from tests.lab.inputs import QUIET, depot_run, depot_sweep
 
 SHORT = {"until": 3, **QUIET}

@@ -8,7 +8,7 @@ import pytest
 from bs4 import BeautifulSoup
 
 from foundation_lab import lab
-from foundation_lab.documents.view import FIGURE_OMITTED, View
+from foundation_lab.documents.view import View
 from foundation_lab.errors import MissingExtra
 from foundation_lab.prose import plain
 from tests.reporting.documents.kiosk import KINDS, result, run
@@ -66,7 +66,7 @@ def test_sections_keep_their_markdown_but_not_their_html(report):
     assert [each.text.strip() for each in page.select("code")] == ["<i>", "<open>", "{'<u>'}"]
     assert page.a["href"] == "https://a.test"
     assert table_rows(page) == [["x|y", "0.333333"], ["*z*"]]
-    assert page.text.count(FIGURE_OMITTED) == 2
+    assert page.text.count("Figure omitted. Save the report as .html or .pdf to include it.") == 2
 
 
 @pytest.mark.parametrize("line_end", [b"\n", b"\r\n"])
