@@ -28,7 +28,7 @@ def compare(folder, *more, before="a.log", **after):
 def test_a_slower_route_fails_the_gate_and_is_drawn(tmp_path):
     done = compare(tmp_path, "--out", "page.html", pay=300)
     assert done.returncode == 1
-    assert done.stdout.startswith("route = GET /pay/{id}: latency ×3 ")
+    assert done.stdout.splitlines()[1].startswith("route = GET /pay/{id}: latency ×3 ")
     assert 'aria-label="regression"' in (tmp_path / "page.html").read_text(encoding="utf-8")
 
 
@@ -72,7 +72,9 @@ def test_the_gate_does_not_pass_an_outage_in_a_folder_of_logs(tmp_path):
     (tmp_path / "new/access.log").write_text("".join(lines))
     done = command_line("compare", "old", "new", "--set", "unit=us", folder=tmp_path)
     assert done.returncode == 2
-    assert done.stdout.startswith("Undecided: 16.7 % of all requests failed instead of 0 %")
+    assert done.stdout.splitlines()[1].startswith(
+        "Undecided: 16.7 % of all requests failed instead of 0 %"
+    )
 
 
 def test_a_newly_missed_objective_leads_but_keeps_the_exit_code(tmp_path):

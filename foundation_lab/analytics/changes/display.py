@@ -14,6 +14,7 @@ from foundation_lab.analytics.changes.redaction import for_pages
 from foundation_lab.analytics.changes.verdict import verdict
 from foundation_lab.documents.blocks import Figure, Section, without_repeats
 from foundation_lab.documents.card import Card
+from foundation_lab.documents.cells import Remarked
 from foundation_lab.documents.table import Table
 from foundation_lab.prose import Note, Verbatim
 from foundation_lab.units.values import COUNT, NUMBER, PER_SECOND, Formatter
@@ -81,9 +82,9 @@ def report(result: Changes, *, with_overview: bool) -> list[Section]:
     if with_overview and result._of_runs and (overview := result._of_runs.measured()):
         blocks = without_repeats(overview._blocks(), stated)
         sections.append(Section("Overview", blocks, anchor="overview"))
-    # The answer on real requests has no table, so Markdown shows this one in place of the chart.
-    metrics = replace(metrics, is_displayed=result._overview is None, has_sheet=False)
-    return [*sections, Section("", [Figure(result._chart, [metrics])], anchor="chart")]
+    # The answer on real requests has no table, so Markdown shows one in place of the chart.
+    fallback = [_for_reading(metrics)] if result._overview is None else []
+    return [*sections, Section("", [Figure(result._chart, fallback)], anchor="chart")]
 
 
 def metrics_table(result: Changes) -> Table:
@@ -91,6 +92,16 @@ def metrics_table(result: Changes) -> Table:
     frame = result.frame
     units = _units_of_sides(frame, frame["metric"])
     return Table.of_frame(frame, units, write=_formatter(result), name="metrics")
+
+
+def _for_reading(metrics: Table) -> Table:
+    """Return the `metrics_table` with significant values in bold, instead of a column for that."""
+    columns = {column.name: column for column in metrics.columns}
+    after, is_significant = columns["after"], columns.pop("significant").values
+    marked = zip(after.values, is_significant, strict=True)
+    values = [Remarked(value, "", is_strong=bool(mark)) for value, mark in marked]
+    columns["after"] = replace(after, values=values)
+    return replace(metrics, columns=list(columns.values()), has_sheet=False)
 
 
 def _findings_table(result: Changes) -> Table:

@@ -6,7 +6,7 @@ import inspect
 import re
 from collections.abc import Iterator, Mapping, Sequence, ValuesView
 from dataclasses import dataclass, replace
-from itertools import count, pairwise
+from itertools import pairwise
 from typing import TYPE_CHECKING, Any, Final
 
 from foundation_lab.documents.blocks import Figure, Prose, Section
@@ -58,26 +58,31 @@ def sections_of(given: object) -> list[Section]:
             blocks.append(replace(item, references={**references, **item.references}))
         else:
             own = blocks_of(item, scope=f"#{sections[-1].anchor}")
-            blocks += _with_sheets_named(own, sections[-1].title, count())
+            blocks += _with_sheets_named(own, sections[-1].title, [])
     # Formats omit an empty section, but a heading alone may introduce the sections below it.
     return [replace(section, blocks=section.blocks or [Prose("")]) for section in sections]
 
 
-def _with_sheets_named(blocks: Sequence[Block], title: str, places: Iterator[int]) -> list[Block]:
-    """Name an item's first sheet after its section, and its others as in ``Costs intervals``."""
+def _with_sheets_named(blocks: Sequence[Block], title: str, names: list[str]) -> list[Block]:
+    """Name an item's first sheet after its section, and its others as in ``Costs intervals``.
+
+    The list `names` collects those of the item's sheets so far.
+    """
     named: list[Block] = []
     for block in blocks:
         match block:
             case Section():
-                named.append(replace(block, blocks=_with_sheets_named(block.blocks, title, places)))
+                named.append(replace(block, blocks=_with_sheets_named(block.blocks, title, names)))
             case Figure():
-                fallback = _with_sheets_named(block.fallback, title, places)
+                fallback = _with_sheets_named(block.fallback, title, names)
                 named.append(replace(block, fallback=fallback))
-            case Table(has_sheet=True) if len(block) and title:
-                name = f"{cut_to(_LONGEST_STEM, title)} {block.name}" if next(places) else title
+            case Table(has_sheet=True) if len(block):
+                name = title or block.name or "table"
+                if names:
+                    stem = cut_to(_LONGEST_STEM, names[0])
+                    name = f"{stem} {block.name.removeprefix(stem).strip()}"
+                names.append(name)
                 named.append(replace(block, name=name))
-            case Table(name=""):
-                named.append(replace(block, name="table"))
             case _:
                 named.append(block)
     return named

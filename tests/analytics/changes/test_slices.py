@@ -5,6 +5,7 @@ import math
 import numpy as np
 import polars as pl
 import pytest
+from bs4 import BeautifulSoup
 from scipy import stats
 
 from foundation_lab import formats
@@ -270,6 +271,7 @@ def test_a_change_in_both_an_old_and_a_new_version_names_neither():
 
 def test_a_cell_opens_with_the_plain_verdict():
     result = compare(BEFORE, slower(AFTER, 0.4, pl.lit(1) == 1))
-    verdict, evidence, *_ = result._repr_html_().split("<br>")
-    assert verdict.startswith("<b>Requests became faster: the median latency is ")
+    verdict, evidence, *_ = BeautifulSoup(result._repr_html_(), "html.parser").stripped_strings
+    assert verdict == result.headline
+    assert verdict.startswith("Requests became faster: the median latency is ")
     assert evidence == result.sentences[0]

@@ -42,7 +42,7 @@ def test_a_run_has_its_verdicts_finding_and_tables(report):
 def test_a_result_has_the_same_headline_and_table_everywhere(kind, report, tmp_path):
     found = result(kind)
     html = BeautifulSoup(found.report(tmp_path / "r.html").read_bytes(), "html.parser")
-    assert html.select(".figure svg")
+    assert html.select(".fl-view svg")
     in_notebook = table_rows(BeautifulSoup(found._repr_html_(), "html.parser"))
     assert table_rows(html)[0] == in_notebook[0]
     alone, as_section = report(found), report(FIGURE, sections=[found])
