@@ -4,6 +4,7 @@ import html
 import re
 
 import pytest
+from bs4 import BeautifulSoup
 
 from foundation_lab import Simulation, formats
 from foundation_lab.reporting import summarise
@@ -86,4 +87,5 @@ def test_the_hit_ratio_is_that_of_each_window_and_is_in_the_report():
     recording = emitted((10, hit), (10, hit), (10, hit), (10, miss), (60, miss))
     shares = [y for _, y in Picture(components.hit_ratio(recording)).markers("pages")]
     assert shares == pytest.approx([75, 0], abs=0.5)
-    assert 'id="chart-hit-ratio"' in render(recording)
+    page = BeautifulSoup(render(recording), "html.parser")
+    assert len([each for each in page.select(".plot") if "hit" in each.text]) == 1

@@ -60,6 +60,11 @@ class Level(NamedTuple):
         known = self.values[is_lasting & ~np.isnan(self.values)]
         return (float(known.min()), float(known.max())) if len(known) else (np.nan, np.nan)
 
+    def lasting(self) -> Level:
+        """Return the level without the values that were replaced in the same instant."""
+        is_kept = np.diff(self.times, append=np.inf) > 0
+        return Level(self.times[is_kept], self.values[is_kept])
+
     def _knots(self, first: float, last: float) -> Numbers:
         return np.append(self.times, last).clip(first, last)
 

@@ -76,7 +76,7 @@ def pools(recording: Recording, *, wall_clock: bool | None = None) -> Chart:
         return empty_chart(title, "There is no connection pool in this recording.")
     timeline, usage = Timeline(recording, wall_clock=wall_clock), Usage.of(recording)
     resources = zip(usage.history.resources, capacities(usage), strict=False)
-    limits = {each.service: level for each, level in resources if each.kind == "pool"}
+    limits = {each.service: level.lasting() for each, level in resources if each.kind == "pool"}
     shown, notes = _busiest(active, "pool_id", MAX_POOLS)
     panels = []
     for name, own in sorted(shown.items()):

@@ -14,7 +14,7 @@ from foundation_lab.charts.plotly.writing import label
 from foundation_lab.faults import Latency, Once, Outage, Periodic, Poisson, inject
 from foundation_lab.recording.recording import Recording
 from foundation_lab.reporting import charts
-from foundation_lab.services import Backend
+from foundation_lab.services import Backend, ConnectionManager
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.telemetry import events as e
 from tests.reporting.drawn import CHARTS
@@ -182,6 +182,15 @@ def test_pool_chart_shows_connections_in_use_and_capacity() -> None:
     assert list(shown["capacity"].y) == [2, 2]
     assert list(shown["waiting"].x) == [3.0, 6.0, 10.0]
     assert list(shown["waiting"].y) == [1.0, 0.0, 0.0]
+
+
+def test_pool_chart_follows_a_resized_pool() -> None:
+    sim = Simulation(seed=7)
+    pool = ConnectionManager(sim, "db", size=2)
+    sim.call_at(4, lambda: pool.resize(5))
+    sim.run(until=10)
+    capacity = traces(charts.pools(sim.recording))["capacity"]
+    assert (list(capacity.x), list(capacity.y)) == ([0, 4, 10], [2, 5, 5])
 
 
 def test_subtitle_mentions_downsampling(shop: Recording) -> None:

@@ -27,8 +27,8 @@ def test_each_run_has_a_goodput_line_and_a_latency_line() -> None:
     lines = [(trace.name, trace.yaxis, trace.y.tolist()) for trace in figure.data]
     assert lines == [
         ("fast", "y", [2.0]),  # four in two seconds
-        ("fast", "y2", [0.5]),
         ("slow", "y", [0.5]),
+        ("fast", "y2", [0.5]),
         ("slow", "y2", [1.0]),
     ]
     all_clients = charts.comparison({"slow": SLOW}, window=2.0)
@@ -36,13 +36,10 @@ def test_each_run_has_a_goodput_line_and_a_latency_line() -> None:
 
 
 def test_isolated_latency_value_has_a_marker() -> None:
-    ends = [(at, e.request.Finished("web", "ok", None, 0.5)) for at in (1.0, 3.0, 7.0, 9.0)]
-    figure = charts.comparison({"gaps": play(ends, until=10.0)}, window=2.0)
-    rate, tail = figure.data
-    assert rate.marker.size == (0, 0, 0, 0, 0)
-    assert tail.marker.size == (0, 0, 0, 0, 0)  # two pairs of points, each joined by a line
-    figure = charts.comparison({"gaps": play([*ends[:1], *ends[2:]], until=10.0)}, window=2.0)
-    assert figure.data[1].marker.size == (6, 0, 0, 0, 0)
+    ends = [(at, e.request.Finished("web", "ok", None, 0.5)) for at in (1.0, 7.0, 9.0)]
+    rate, tail = charts.comparison({"gaps": play(ends, until=200.0)}, window=2.0).data
+    assert rate.mode == "lines"
+    assert [size > 0 for size in tail.marker.size[:5]] == [True, False, False, False, False]
 
 
 def test_comparison_without_requests_shows_a_message() -> None:

@@ -1,5 +1,6 @@
 import polars as pl
 import pytest
+from bs4 import BeautifulSoup
 
 from foundation_lab import Simulation
 from foundation_lab.recording.recording import Recording
@@ -58,4 +59,5 @@ def test_report_has_a_chart_for_each_declared_metric(recording: Recording) -> No
     page = render(recording, metrics=[REQUESTS, LATENCY, unused])
     assert 'id="chart-metric-0"' in page
     assert 'id="chart-metric-1"' in page
-    assert "<h2>unused</h2>\n<p>There is no data.</p>" in page
+    empty = BeautifulSoup(page, "html.parser").find(id="chart-metric-2")
+    assert (empty.h2.text, empty.select(".plot")) == ("unused", [])
