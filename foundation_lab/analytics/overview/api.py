@@ -14,6 +14,7 @@ from foundation_lab.analytics.explore.survey import Survey
 from foundation_lab.analytics.explore.windows import Windows
 from foundation_lab.analytics.named_series.table import holds_series
 from foundation_lab.analytics.objectives.display import card_of as objectives_card
+from foundation_lab.analytics.overview.components import without_idle_balancers
 from foundation_lab.analytics.overview.faults import lanes_of
 from foundation_lab.analytics.overview.observing import observe_run, run_of
 from foundation_lab.analytics.overview.result import Overview
@@ -159,7 +160,7 @@ def overview_of(
             for label, seen in zip(_labels(data, survey), each, strict=True)
         ]
     lanes = lanes_of([(run.label, run.lanes) for run in every])
-    runs = Runs(every, lanes, origin, windows, is_sweep, for_report)
+    runs = Runs(without_idle_balancers(every), lanes, origin, windows, is_sweep, for_report)
     objectives = None
     if is_sweep and data._objectives is not None and data._objectives.targets:
         objectives = objectives_card(data._objectives)

@@ -31,6 +31,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence
 
     from foundation_lab.analytics.overview.limits import Limits
+    from foundation_lab.analytics.overview.runs import Run
     from foundation_lab.analytics.stats.floats import Numbers
     from foundation_lab.recording.recording import Recording
 
@@ -62,6 +63,18 @@ def component_tracks(
         *_breakers(whole, edges),
         *_balancers(whole, edges),
         *_rate_limiters(whole, edges),
+    ]
+
+
+def without_idle_balancers(runs: Sequence[Run]) -> list[Run]:
+    """Remove the balancers that ejected no host in any run or seed. Every replica set has one."""
+    balancers = (track for run in runs for track in run.tracks if track.kind == BALANCER)
+    active = {track.name for track in balancers if track.totals["max_ejected"] > 0}
+    return [
+        run._replace(
+            tracks=[one for one in run.tracks if one.kind != BALANCER or one.name in active]
+        )
+        for run in runs
     ]
 
 
@@ -159,18 +172,19 @@ def _breakers(run: Recording, edges: Numbers) -> Iterator[Track]:
 
 
 def _balancers(run: Recording, edges: Numbers) -> Iterator[Track]:
-    """Yield the load balancers that ejected a host, and the outlier detectors that work alone."""
+    """Yield the load balancers, and the outlier detectors that work without one."""
+    started = run.frame(events.service.Started, ["service", "kind"])
+    names = started.filter(pl.col("kind").is_in(["load_balancer", "outlier_detector"]))["service"]
+    if names.is_empty():
+        return
     balancer, detector = events.load_balancer, events.outlier_detector
     moves = with_values(run, {balancer.Ejected: 1, balancer.Readmitted: 0}, "host")
     alone = with_values(run, {detector.Ejected: 1, detector.Returned: 0}, "host")
-    alone = alone.join(moves, "host", "anti")
-    if moves.is_empty() and alone.is_empty():
-        return
     removals = run.frame(balancer.HostsChanged).filter(change="removed").with_columns(value=0)
-    removals = removals.select(moves.columns).join(moves, ["service_id", "host"], "semi")
-    every = pl.concat([moves, alone, removals], how="vertical_relaxed").sort("sequence")
-    for name, rows in _by_service(every).items():
-        ejected = _members(rows, "host", since=run.horizon[0])
+    parts = [moves, alone.join(moves, "host", "anti"), removals.select(moves.columns)]
+    every = pl.concat(parts, how="vertical_relaxed").sort("sequence")
+    for name in dict.fromkeys(names):
+        ejected = _members(every.filter(service_id=name), "host", since=run.horizon[0])
         yield _with_levels(Track(BALANCER, name, {}, {}), edges, ejected=ejected)
 
 

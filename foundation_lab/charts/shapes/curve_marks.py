@@ -101,6 +101,7 @@ class Pen:
                 colour,
                 width=curve.width or (1.5 if len(curve.x) > _MOST_MARKERS else 2),
                 dash=self._dashes.get(curve.name, curve.dash),
+                is_filled=curve.is_filled,
                 group=curve.group,
                 texts=curve.texts,
                 requests=curve.requests,

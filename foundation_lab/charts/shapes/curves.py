@@ -35,6 +35,7 @@ class Curve:
         colour: A colour with a meaning, such as that of an outcome. Defaults to the next free one.
         dash: Tells the curves of a group apart.
         width: The width of a line in pixels, if it must stand out.
+        is_filled: Whether the area below a line is shaded.
         texts: A remark for the tooltip of each value.
         requests: The request behind each value, if there is one.
         work: The rows behind the values. The tooltips then name their requests.
@@ -52,6 +53,7 @@ class Curve:
     colour: str = ""
     dash: Dash = "solid"
     width: float | None = None
+    is_filled: bool = False
     texts: Sequence[str] = ()
     requests: Sequence[Request | None] = ()
     work: pl.DataFrame | None = None

@@ -78,14 +78,16 @@ def pools(recording: Recording, *, wall_clock: bool | None = None) -> Chart:
     resources = zip(usage.history.resources, capacities(usage), strict=False)
     limits = {each.service: level.lasting() for each, level in resources if each.kind == "pool"}
     shown, notes = _busiest(active, "pool_id", MAX_POOLS)
-    panels = []
+    panels, area = [], {"width": 1, "is_filled": True}
     for name, own in sorted(shown.items()):
-        curves = [_steps("in use", own["time"], own["level"], timeline, colour=BLUE, width=1)]
+        curves = [_steps("in use", own["time"], own["level"], timeline, colour=BLUE, **area)]
         if name in limits:
             curves.append(_steps("capacity", *limits[name], timeline, colour=BLACK, dash="dash"))
         panels.append(Panel(name, COUNT, curves))
         if len(queue := waiting.filter(pool_id=name)):
-            curve = _steps("waiting", queue["time"], queue["level"], timeline, colour=ORANGE)
+            curve = _steps(
+                "waiting", queue["time"], queue["level"], timeline, colour=ORANGE, **area
+            )
             panels.append(Panel(f"waiting for {name}", COUNT, [curve]))
     return lines(title, timeline, panels, notes=notes)
 

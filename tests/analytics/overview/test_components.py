@@ -9,6 +9,7 @@ import simpy
 import foundation_lab as fl
 from foundation_lab import analytics, lab
 from tests.analytics.overview.models import kiosk_run, rows_of, values
+from tests.reporting.pages import sheets
 
 
 def at(sim, time, action):
@@ -178,13 +179,47 @@ def test_a_breaker_has_the_periods_in_which_it_was_open():
     assert (row["time open"], row["open"]) == ("2 s", "8–10 s")
 
 
-def test_a_balancer_has_its_ejected_hosts():
-    sim = fl.Simulation(1)
+def detected(seed):
+    sim = fl.Simulation(seed)
     detector = fl.OutlierDetector(sim, "web", ["a", "b", "c"], max_ejected=0.5)
     fl.Workload(sim, "users", fl.constant_rate(1), lambda: sim.sleep(0.1))
-    at(sim, 10, lambda: [detector.observe("b", failed=True) for _ in range(5)])
-    found = lab.overview(lab.run(sim, until=60), window=10)
+    at(sim, 10, lambda: [detector.observe("b", failed=seed == 1) for _ in range(5)])
+    return sim
+
+
+def test_ejected_hosts_are_shown_if_there_are_any_and_all_seeds_count():
+    found = lab.overview(lab.run(detected, until=60, seed=1), window=10)
     assert values(found, "web", "mean_ejected") == [0, 1, 1, 1, 0, 0]
+    assert "balancer" not in lab.overview(lab.run(detected, until=60, seed=0)).series["kind"]
+    pooled = lab.overview(lab.sweep(detected, seeds=2, until=60, workers=0), window=10)
+    assert values(pooled, "web", "mean_ejected") == [0, 0.5, 0.5, 0.5, 0, 0]
+
+
+def test_a_host_that_is_removed_is_no_longer_ejected():
+    sim = fl.Simulation(1)
+    a, b = (fl.Backend(sim, name, service_time=0.1) for name in "ab")
+    front = fl.LoadBalancer(sim, "front", [a, b], health_check_interval=1, unhealthy_threshold=1)
+    fl.Workload(sim, "users", fl.constant_rate(1), front.request)
+    fl.inject(sim, a, fl.Crash(), when=fl.Once(at=4.5))
+    at(sim, 10, lambda: front.remove("a"))
+    found = lab.overview(lab.run(sim, until=15), window=5)
+    assert values(found, "front", "mean_ejected") == pytest.approx([0, 1, 0], abs=0.1)
+
+
+def test_a_sweep_adds_up_the_openings_and_lists_only_periods_that_all_seeds_share():
+    def row(model):
+        found = lab.overview(lab.sweep(model, seeds=2, until=20, workers=0))
+        return [*rows_of(found, "Circuit breakers")[0].values()][1:]
+
+    assert row(guarded) == ["7 s", "4", "14", "4–10 s, 16–17 s"]
+    assert row(lambda seed: guarded(seed, is_tripped=seed == 1)) == ["3.5 s", "2", "7", "—"]
+
+
+def test_a_workbook_has_the_range_as_numbers(tmp_path):
+    found = lab.overview(lab.run(resized_consumer, until=20))
+    headings, row = sheets(found.report(tmp_path / "overview.xlsx"))["overview resources"]
+    cells = dict(zip(headings, row, strict=True))
+    assert [cells[f"{each}_capacity"] for each in ("min", "mean", "max")] == [0, 3, 6]
 
 
 def test_a_client_rate_limiter_has_a_limit_once_it_is_throttled():
