@@ -91,7 +91,7 @@ def stream_tracks(
 ) -> Iterator[Track]:
     """Yield each stream of `lab.percentiles`, still without the metrics that `measure` gives.
 
-    Only with the code for its `run` do its windows lead to their slowest requests.
+    Without the code for the `run`, as of a dataframe, a window offers only its slowest id.
     """
     rows_by_group = cache(_rows_by_group)
     for subject in source.subjects:
@@ -104,8 +104,7 @@ def stream_tracks(
             in_flight = np.sum([_mean_in_flight(part, edges) for part in parts], axis=0)
             peak = _peak(parts, source.scope.period)
         failures = _failures(subject, rows, source.data) if subject.label.has_outcomes else []
-        slowest = {} if run is None else _slowest(rows, edges, run)
-        details = Details(failures, peak, slowest, subject.label)
+        details = Details(failures, peak, _slowest(rows, edges, run), subject.label)
         windows = {"in_flight": in_flight.tolist()}
         yield Track(STREAM, subject.label.name, {}, windows, limits.of_stream(subject), details)
 
@@ -167,7 +166,7 @@ def _failures(subject: Subject, rows: pl.DataFrame, data: object) -> list[Failur
     return [*found, *map(Failures._make, by_error.iter_rows())]
 
 
-def _slowest(rows: pl.DataFrame, edges: Numbers, run: Code) -> dict[int, Request]:
+def _slowest(rows: pl.DataFrame, edges: Numbers, run: Code | None) -> dict[int, Request]:
     if "correlation_id" not in rows.columns:
         return {}
     timed = rows.filter(pl.col("duration").is_not_null(), outcome="ok")
@@ -177,10 +176,10 @@ def _slowest(rows: pl.DataFrame, edges: Numbers, run: Code) -> dict[int, Request
         .sort("duration", maintain_order=True)
         .unique("window", keep="last")
     )
-    return {
-        number: Request(str(id_), f"{run.imports}{run.expression}.plot({arguments})")
-        for (number, id_), arguments in zip(
-            found.select("window", "correlation_id").rows(), tooltips_of(found), strict=False
-        )
-        if arguments
-    }
+    requests = {}
+    ids = found.select("window", "correlation_id").rows()
+    for (number, id_), arguments in zip(ids, tooltips_of(found), strict=False):
+        if id_ is not None:
+            code = f"{run.imports}{run.expression}.plot({arguments})" if run else f"request={id_!r}"
+            requests[number] = Request(str(id_), code)
+    return requests

@@ -4,6 +4,7 @@ from itertools import pairwise
 from typing import NamedTuple
 
 import numpy as np
+import polars as pl
 import pytest
 import simpy
 from bs4 import BeautifulSoup
@@ -178,6 +179,12 @@ def test_the_code_of_a_window_runs_as_pasted(stream, call):
     *imports, expression = slowest_of(notebook["found"], stream)[1].code.split("; ")
     exec("\n".join([*imports, f"figure = {expression}"]), notebook)
     assert notebook["figure"].data
+
+
+def test_a_dataframe_has_the_ids_of_its_slowest_requests():
+    columns = {"time": [1.0, 2.0, 9.0], "duration": [0.1, 0.5, 0.2], "correlation_id": [*"abc"]}
+    found = lab.overview(pl.DataFrame(columns).with_columns(outcome=pl.lit("ok")), window=5)
+    assert [each.id for each in slowest_of(found, found.frame["stream"][0])] == ["b", "c"]
 
 
 def test_a_heat_map_leads_to_the_slowest_requests_too():
