@@ -47,8 +47,8 @@ _LOCAL_FOLDERS = re.compile(
 """Folders that appear in tracebacks, and differ between machines."""
 _NOTEBOOK_LINK = re.compile(r"\]\((\w+)\.ipynb\)")
 """A link to another notebook, which on a page should lead to that notebook's page."""
-_GRID = re.compile(r'<div class="fl-view"><img alt="Overview".*?base64,(.*?)">')
-"""The picture of an overview's grid, which stands between its tables."""
+_PICTURE = re.compile(r'<div class="fl-view"><img alt="(.*?)".*?base64,(.*?)">')
+"""A chart that stands between tables, as in an overview or the view of a sweep."""
 _NO_TEXT = re.compile(r"<[\w.]+ (object|at 0x\w+)>")
 """What Python prints for an object that has only a form in HTML."""
 
@@ -105,7 +105,7 @@ def files(name: str, notebook: NotebookNode) -> dict[str, str]:
                 parts.append(_without_styles(content))
             else:
                 parts.append(_fenced(content, "text"))
-    return {f"{name}.md": "\n\n".join(parts) + "\n", **pictures}
+    return {f"{name}.md": "\n\n".join(filter(None, parts)) + "\n", **pictures}
 
 
 def link_to_page(name: str) -> str:
@@ -145,17 +145,17 @@ def _outputs(cell: NotebookNode) -> Iterator[tuple[str, str, str]]:
         elif not text or WIDGET in data or _NO_TEXT.fullmatch(text):
             continue
         elif HTML in data and not _is_better_as_text(data[HTML]):
-            yield from _around_grid(data[HTML])
+            yield from _around_pictures(data[HTML])
         else:
             yield "text/plain", _LOCAL_FOLDERS.sub("…", text), ""
 
 
-def _around_grid(markup: str) -> Iterator[tuple[str, str, str]]:
-    """Yield HTML as it is, or else the parts of an overview with its grid as a picture."""
-    if grid := _GRID.search(markup):
-        yield HTML, markup[: grid.start()], ""
-        yield SVG, base64.b64decode(grid[1]).decode(), "The charts of the overview"
-        markup = markup[grid.end() :]
+def _around_pictures(markup: str) -> Iterator[tuple[str, str, str]]:
+    """Yield the parts of some HTML, with each of its charts as a picture."""
+    while picture := _PICTURE.search(markup):
+        yield HTML, markup[: picture.start()], ""
+        yield SVG, base64.b64decode(picture[2]).decode(), html.unescape(picture[1])
+        markup = markup[picture.end() :]
     yield HTML, markup, ""
 
 
@@ -184,7 +184,8 @@ def _without_styles(markup: str) -> str:
         tile.replace_with(tile.get_text(" ") + separator)
     for element in output.find_all():
         element.attrs.clear()
-    return f"<blockquote>{' '.join(str(output).split())}</blockquote>"
+    content = " ".join(str(output).split())
+    return f"<blockquote>{content}</blockquote>" if output.text.strip() else ""
 
 
 def _fenced(text: str, language: str) -> str:

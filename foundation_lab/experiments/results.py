@@ -570,7 +570,7 @@ class Results(Result):
                 rows += [(seed, client, *window) for window in windows]
         return self._table(places, rows, _WINDOWS)
 
-    def plot(
+    def plot(  # type: ignore[override]
         self,
         *metrics: str | Iterable[str],
         x: str | None = None,

@@ -23,6 +23,7 @@ from foundation_lab.documents.card import Card
 from foundation_lab.documents.cells import Code, OutOf, Strong, Worded
 from foundation_lab.documents.result import Result
 from foundation_lab.documents.table import Column, Table
+from foundation_lab.documents.text import render
 from foundation_lab.errors import (
     TEST_WATCHERS,
     DoubtfulResult,
@@ -582,6 +583,23 @@ class Verdicts(Result):
     def __bool__(self) -> bool:
         all_met = all(each.verdict == "met" for each in self.objectives)
         return bool(self.objectives) and all_met and not (self.errors or self._losses)
+
+    def __str__(self) -> str:
+        return super().__repr__()
+
+    def __repr__(self) -> str:
+        """Put the misses first, since pytest shows only 240 characters of a failed assertion."""
+        if self:
+            return str(self)
+        lines = [self.headline]
+        for each in (objective for objective in self.objectives if objective.misses):
+            noun = "seed" if len(each.misses) == 1 else "seeds"
+            seeds = (
+                "" if self._is_recorded else f" with {noun} {first_few(each.misses, _MOST_SEEDS)}"
+            )
+            lines.append(f"{self._label(each)}: {each.verdict}{seeds}, {each.observed}")
+        _headline, _table, *others = self._blocks()
+        return "\n".join(filter(None, [*map(printable, lines), render(others)]))
 
     # -- Private -------------------------------------------------------------------------------
 

@@ -95,7 +95,7 @@ class Best(Result):
         """Caveats about excluded settings, failures and small samples."""
         return list(self._card.cautions)
 
-    def plot(
+    def plot(  # type: ignore[override]
         self, *, title: str | None = None, labels: Mapping[str, str] | None = None
     ) -> go.Figure:
         """Draw a forest plot of the settings, from best to worst and coloured by verdict.

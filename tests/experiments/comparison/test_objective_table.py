@@ -14,7 +14,6 @@ from polars.testing import assert_frame_equal
 from foundation_lab import Backend, Simulation, Workload, lab, poisson
 from foundation_lab.analytics.objectives.frame import SCHEMA
 from foundation_lab.analytics.objectives.verdicts import Verdict
-from foundation_lab.documents.frames import units_of
 from foundation_lab.documents.text import render
 from foundation_lab.experiments.comparison.tables import for_terminal
 from foundation_lab.experiments.metrics import Limit
@@ -58,7 +57,7 @@ def first_table(html):
 
 
 def cells(results):
-    return [list(row[1:]) for row in results._card.table.upright.rows]
+    return [list(row[1:]) for row in results._card.table.layout().upright.rows]
 
 
 def named(results):
@@ -210,7 +209,7 @@ def test_parameters_keep_their_text_and_cannot_replace_a_column():
 def test_without_objectives_the_table_is_empty_and_not_shown():
     results = costs(1, 2)
     assert results.objective_table().shape == (0, 1 + len(SCHEMA))
-    assert results._card.table.headings == ["setting", "cost"]
+    assert results._card.table.layout().headings == ["setting", "cost"]
     assert not lab.plot(results.objective_table()).data
 
 
@@ -321,12 +320,16 @@ def test_limit_with_a_window_gets_its_verdict_instead_of_a_line():
 def test_cell_of_the_frame_has_a_headline_and_hides_details_unless_they_are_selected(results):
     table = results.objective_table()
     whole, part, chosen = (
-        units_of(table).card_of(frame)
+        BeautifulSoup(frame._repr_html_(), "html.parser")
         for frame in (table, table.head(1), table.select("lowest", "worst"))
     )
-    assert [bool(card.headline) for card in (whole, part, chosen)] == [True, False, False]
-    assert "verdict" in whole.table.headings
-    assert ["lowest" in card.table.headings for card in (whole, chosen)] == [False, True]
+    assert [results.headline.replace("`", "") in cell.text for cell in (whole, part, chosen)] == [
+        True,
+        False,
+        False,
+    ]
+    assert "verdict" in whole.thead.text
+    assert ["lowest" in cell.thead.text for cell in (whole, chosen)] == [False, True]
 
 
 def test_limit_of_another_metric_is_not_drawn(results):

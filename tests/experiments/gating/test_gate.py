@@ -59,6 +59,7 @@ def test_gate_passes_only_if_every_run_is_within_the_limits():
         "wait at most 2   missed     3 of 4  0 to 3    3",
         "wait at least 0  met        4 of 4  0 to 3",
     ]
+    assert repr(failed).splitlines()[1:] == ["wait at most 2: missed with seed 3, 0 to 3"]
     assert ">3 of 4</td>" in failed._repr_html_()
 
 

@@ -1,7 +1,6 @@
 """Reports on sweeps and comparisons, and the formats of their files. Seeds 0 to 3."""
 
 import os
-import re
 import select
 import shutil
 import subprocess
@@ -72,9 +71,9 @@ def commands(monkeypatch):
 def test_sweep_of_one_number_opens_with_its_trend(sweep, tmp_path):
     text, page = verdict(sweep, tmp_path, sections="## Advice\nBuy.", title="Disks")
     assert text.startswith("Mean latency rose from 19.6 ms at mean=0.02 to 482 ms at mean=0.5")
-    assert [each["id"] for each in page.select("section")] == ["answer", "own-1", "view"]
+    assert [each["id"] for each in page.select("section")][:3] == ["answer", "own-1", "plot"]
     assert page.h1.text == "Disks"
-    assert text in re.sub("</?code>", "", sweep.view().svg())
+    assert text == sweep.view().headline.replace("`", "")
 
 
 def test_sweep_without_a_difference_says_so(tmp_path):
@@ -233,8 +232,8 @@ def test_sweep_of_two_parameters_opens_with_its_extremes_and_its_plot(tmp_path):
     page = BeautifulSoup(text, "html.parser")
     assert (page.h1.text, page.section["id"]) == ("value by a and b", "answer")
     assert "value ranged from" in page.section.text
-    assert "b=3" in page.select_one(".fl > .figure:first-child svg").text
-    assert not results.view().body.startswith('<div class="figure"')
+    assert "b=3" in page.select_one("#plot").text
+    assert results.view()._repr_html_().count("<img") == 1  # only the sliders
 
 
 def test_values_of_a_table_reach_the_workbook_unchanged(sweep, tmp_path):
