@@ -155,7 +155,7 @@ class Pen:
         dots = Points(line.name, x[kept], y[kept], translucent(line.colour, 0.6), **_tooltip(line))
         if work is not None:  # only the dots that are drawn need a text
             return replace(dots, marker=marker, texts=tooltips_of(work[kept]))
-        texts = [line.texts[place] for place in kept] if line.texts else ()
+        texts = [line.texts[place] for place in kept.tolist()] if line.texts else ()
         return replace(dots, marker=marker, texts=texts)
 
     def _over_parameter(self, curve: Curve, line: Line, scale: Scale, panel: Panel) -> CurveMark:
@@ -218,8 +218,8 @@ def _held_to_their_ends(steps: Steps, ends: Numbers) -> Steps:
         steps,
         x=np.insert(x, places, ends[last].repeat(2)),
         y=np.insert(y, places, values),
-        texts=[steps.texts[place] for place in sources] if len(steps.texts) else (),
-        requests=[steps.requests[place] for place in sources] if steps.requests else (),
+        texts=[steps.texts[place] for place in sources.tolist()] if len(steps.texts) else (),
+        requests=[steps.requests[place] for place in sources.tolist()] if steps.requests else (),
     )
 
 

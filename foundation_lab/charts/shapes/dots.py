@@ -160,7 +160,7 @@ def _points(given: Dots, names: Sequence[str], unit: str, scale: Scale, write: F
     kept = np.flatnonzero((rows < len(names)) & np.isfinite(values))
     ends = [floats(end) for end in given.interval or ()]
     texts = []
-    for place in kept:
+    for place in kept.tolist():
         text = write.value(float(values[place]), unit)
         if ends and not np.isnan(ends[0][place]):
             text += f" ({write.bounds(float(ends[0][place]), float(ends[1][place]), unit)})"
@@ -173,7 +173,7 @@ def _points(given: Dots, names: Sequence[str], unit: str, scale: Scale, write: F
         given.colour,
         marker=Marker(given.size, given.symbol),
         x_intervals=Intervals(*(scale.at(end[kept]) for end in ends)) if ends else None,
-        labels=[given.labels[place] for place in kept] if given.labels else (),
+        labels=[given.labels[place] for place in kept.tolist()] if given.labels else (),
         texts=texts,
         shows_values=False,
     )

@@ -103,7 +103,7 @@ class Row(NamedTuple):
     """Panels side by side, below a name."""
 
     name: str
-    panels: Sequence[Panel] | Sequence[Strips]
+    panels: Sequence[Panel | Strips]
 
 
 class _Cell(NamedTuple):
