@@ -53,13 +53,4 @@ class View(Graphic):
         """Return the page that `save` writes."""
         figure = f'<section id="view">{self.fragment()}</section>'
         body = f"<main><h1>{safe(self.title)}</h1>{figure}</main>"
-        return page(self.title, body, "foundation-lab view", ("chart.js", *self.scripts))
-
-
-def require_recording(recording: object) -> None:
-    """Raise a `TypeError` unless the argument is a recording."""
-    if not hasattr(recording, "open_requests"):
-        raise TypeError(
-            f"Expected a recording, got {type(recording).__name__}. Pass sim.recording, or the "
-            "result of lab.run, formats.read or Recording.load."
-        )
+        return page(self.title, body, "foundation-lab view", self.scripts)

@@ -108,10 +108,10 @@ def seconds_shown(page, anchor, length):
 def test_nothing_is_cut_off_or_overprinted(page, width, media):
     page.set_viewport_size({"width": width, "height": 800})
     page.emulate_media(media=media)
-    flaws = page.evaluate(FLAWS)
+    flaws, has_hint = page.evaluate(FLAWS), page.locator(".zooming").first.is_visible()
     page.set_viewport_size({"width": WIDTH, "height": 800})
     page.emulate_media(media="screen")
-    assert flaws == []
+    assert (flaws, has_hint) == ([], media == "screen")
 
 
 def test_each_wrapped_panel_shows_the_ends_of_long_names(page):

@@ -152,7 +152,7 @@ def test_overview_in_a_report_shows_its_series_by_keyboard(page, tmp_path):
     load = lab.overview(incident()).series.filter(metric="arrivals")["value"][0]
     window, value = page.locator("output").inner_text().splitlines()
     assert window.startswith("09:00:00")
-    assert value.endswith(f" {load:g}/s")
+    assert value.startswith(f"load: {load:g}")
 
 
 def test_exported_notebook_is_interactive_and_follows_its_theme(page):

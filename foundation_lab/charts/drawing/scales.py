@@ -34,6 +34,9 @@ _FIRST_DIGITS: Final = ((1, 2, 5), (1, 3))
 _DIGITS: Final = 6
 """Ratios are rounded to this many decimals, so that a float error adds or drops no tick."""
 
+_FLOAT_ERROR: Final = 1e-13
+"""Values that differ by less than this share are the same, and must not span an axis."""
+
 _MINUTE: Final = 60
 _HOUR: Final = 3600
 _DAY: Final = 86_400
@@ -152,7 +155,8 @@ class Scale:
             is_linear = self.axis.scale == "linear"
             if is_linear and self.axis.from_zero:
                 low, high = min(low, 0), max(high, 0)
-            room = self._room * (high - low) if high > low else _room_around(low)
+            is_flat = math.isclose(low, high, rel_tol=_FLOAT_ERROR)
+            room = _room_around(low) if is_flat else self._room * (high - low)
             low = 0 if is_linear and low == 0 else low - room
             high += room
         return (high, low) if self.axis.is_reversed else (low, high)

@@ -256,7 +256,7 @@ def _room_above(cell: _Cell) -> int:
 
 
 def _heading(panel: Panel) -> str:
-    return ", ".join(filter(None, [panel.heading, panel.y.title]))
+    return ", ".join(filter(None, [panel.heading, panel.y.title.replace("\n", " ")]))
 
 
 def _y_axis(cell: _Cell) -> str:

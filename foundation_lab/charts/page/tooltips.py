@@ -98,7 +98,8 @@ def packed(track: Track, lists: Lists) -> dict[str, Any]:
 def tracks_of(plot: Plot, y: Ruler) -> list[Track]:
     """Return the tracks of a panel, with its rows from top to bottom."""
     x = Ruler(plot.x)
-    curves, tracks, in_rows = [], [], defaultdict(list)
+    curves, in_rows = [], defaultdict(list)
+    tracks: list[Track] = []
     for placed in plot.marks:
         mark = placed.mark
         if not (mark.texts or mark.shows_values or isinstance(mark, Heat)):

@@ -15,12 +15,13 @@ import polars as pl
 
 from foundation_lab.analytics.calls.agent_calls import with_agents_as_callers
 from foundation_lab.analytics.calls.groups import AGENTS, work_of_agents
+from foundation_lab.analytics.frames import require_recording
 from foundation_lab.charts.drawing.layout import Layout, Room, layers
 from foundation_lab.charts.page.graphic import MESSAGE_HEIGHT
 from foundation_lab.charts.svg.elements import PICTURE_WIDTH, safe, stretched
 from foundation_lab.charts.svg.panels import area, cells, legend, settled
 from foundation_lab.charts.svg.time_axis import Windows, fault_legend
-from foundation_lab.documents.view import View, require_recording
+from foundation_lab.documents.view import View
 from foundation_lab.recording.inputs import opened
 from foundation_lab.recording.overview import sample_text
 from foundation_lab.recording.time_arguments import reads_times

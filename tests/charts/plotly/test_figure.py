@@ -10,9 +10,9 @@ import pytest
 
 from foundation_lab.charts.plotly.figure import Figure
 from foundation_lab.reporting import charts
+from tests.charts.svg.recorded import RECORDING
 from tests.reporting.drawn import CHARTS, Picture, assert_near, box
 from tests.reporting.pages import ATTACK
-from tests.reporting.svg.recorded import RECORDING
 from tests.reporting.views.recordings import burst
 from tests.reporting.worlds import incident
 

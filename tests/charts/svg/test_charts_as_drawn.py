@@ -11,9 +11,9 @@ from foundation_lab import analytics
 from foundation_lab.reporting import charts
 from foundation_lab.reporting.over_time import requests
 from foundation_lab.reporting.over_time.in_report import CHARTS
+from tests.charts.svg.recorded import RECORDING
 from tests.reporting.drawn import InReport, Picture, assert_near, box
 from tests.reporting.pages import render
-from tests.reporting.svg.recorded import RECORDING
 from tests.reporting.worlds import checkout_under_outage
 
 
