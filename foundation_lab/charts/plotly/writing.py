@@ -287,8 +287,8 @@ def _heat(heat: Heat, panel: Panel) -> Attributes:
 def _with_code(texts: Sequence[str], requests: Sequence[Request | None]) -> list[str]:
     """Add the code that draws each request. Unlike a page, plotly cannot pin it."""
     return [
-        f"{text}\n{request.code}".strip() if request else text
-        for text, request in zip_longest(texts, requests, fillvalue="")
+        f"{text or ''}\n{request.code if request else ''}".strip()
+        for text, request in zip_longest(texts, requests)
     ]
 
 
