@@ -27,11 +27,9 @@ def fit_table(fit: pl.DataFrame) -> Table:
     endpoint, requests, *figures = fit
     columns = [Column("endpoint", endpoint, TEXT), Column("requests", requests, COUNT)]
     for traced, modelled in zip(figures[::2], figures[1::2], strict=True):
-        unit = SHARE if traced.name == "errors" else SECONDS
-        columns += [
-            Column(traced.name, traced, unit),
-            Column(modelled.name, modelled, unit, "model"),
-        ]
+        unit, label = (SHARE, "errors") if traced.name == "error_rate" else (SECONDS, None)
+        columns.append(Column(traced.name, traced, unit, label))
+        columns.append(Column(modelled.name, modelled, unit, "model"))
     return Table(columns, name="fit")
 
 

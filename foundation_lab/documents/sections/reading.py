@@ -9,7 +9,7 @@ from dataclasses import dataclass, replace
 from itertools import pairwise
 from typing import TYPE_CHECKING, Any, Final
 
-from foundation_lab.documents.blocks import Figure, Prose, Section
+from foundation_lab.documents.blocks import Figure, Prose, Section, without_figures
 from foundation_lab.documents.sections.author_markdown import dedented, reader
 from foundation_lab.documents.sections.objects import blocks_of
 from foundation_lab.documents.sheets import cut_to
@@ -58,34 +58,41 @@ def sections_of(given: object) -> list[Section]:
             blocks.append(replace(item, references={**references, **item.references}))
         else:
             own = blocks_of(item, scope=f"#{sections[-1].anchor}")
-            blocks += _with_sheets_named(own, sections[-1].title, [])
+            blocks += _with_sheets_named(own, sections[-1].title)
     # Formats omit an empty section, but a heading alone may introduce the sections below it.
     return [replace(section, blocks=section.blocks or [Prose("")]) for section in sections]
 
 
-def _with_sheets_named(blocks: Sequence[Block], title: str, names: list[str]) -> list[Block]:
-    """Name an item's first sheet after its section, and its others as in ``Costs intervals``.
+def _with_sheets_named(blocks: Sequence[Block], title: str) -> list[Block]:
+    """Name an item's main sheet after its section, and its others as in ``Costs intervals``."""
+    sheets = [table for table in _tables_in(blocks) if table.has_sheet and len(table)]
+    # The verdicts on objectives, which can be turned, come before a result's main table.
+    main = min(sheets, key=lambda table: table.can_turn, default=Table())
+    title = title or main.name or "table"
+    stem = cut_to(_LONGEST_STEM, title)
 
-    The list `names` collects those of the item's sheets so far.
-    """
-    named: list[Block] = []
-    for block in blocks:
+    def named(block: Block) -> Block:
         match block:
             case Section():
-                named.append(replace(block, blocks=_with_sheets_named(block.blocks, title, names)))
+                return replace(block, blocks=list(map(named, block.blocks)))
             case Figure():
-                fallback = _with_sheets_named(block.fallback, title, names)
-                named.append(replace(block, fallback=fallback))
-            case Table(has_sheet=True) if len(block):
-                name = title or block.name or "table"
-                if names:
-                    stem = cut_to(_LONGEST_STEM, names[0])
-                    name = f"{stem} {block.name.removeprefix(stem).strip()}"
-                names.append(name)
-                named.append(replace(block, name=name))
+                return replace(block, fallback=list(map(named, block.fallback)))
+            case Table() if block is main:
+                return replace(block, name=title)
+            case Table():
+                return replace(block, name=f"{stem} {block.name.removeprefix(stem).strip()}")
             case _:
-                named.append(block)
-    return named
+                return block
+
+    return list(map(named, blocks))
+
+
+def _tables_in(blocks: Sequence[Block]) -> Iterator[Table]:
+    for block in without_figures(blocks):
+        if isinstance(block, Section):
+            yield from _tables_in(block.blocks)
+        elif isinstance(block, Table):
+            yield block
 
 
 def _flattened(given: Any) -> Iterator[Any]:
