@@ -2,14 +2,11 @@
 
 from __future__ import annotations
 
-import math
 from collections.abc import Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 
-from foundation_lab.documents import html, text
 from foundation_lab.documents.blocks import Block, Paragraph, Role
 from foundation_lab.documents.table import Table
-from foundation_lab.prose import sentences, statements_of
 
 
 @dataclass(frozen=True)
@@ -46,25 +43,3 @@ class Card:
             *(Paragraph([each], Role.ADVISORY) for each in dict.fromkeys(self.advisories)),
             Paragraph(self.footer, Role.FOOTER),
         ]
-
-    def without_advice(self) -> Card:
-        """Return a copy without the advice of its `Note`s, for readers who cannot run code."""
-        return replace(
-            self,
-            footer=statements_of(self.footer),
-            cautions=statements_of(self.cautions),
-            details=statements_of(self.details),
-        )
-
-    @property
-    def footer_line(self) -> str:
-        """The footer as one line."""
-        return sentences(self.footer)
-
-    def text(self, width: float = math.inf) -> str:
-        """Render the card for a terminal, wrapped to `width`."""
-        return text.render(self.blocks(), width)
-
-    def html(self) -> str:
-        """Render the card for a notebook or a report."""
-        return html.for_notebook(self.blocks())

@@ -195,11 +195,6 @@ class Table:
         shown = TextTable([column.heading for column in columns], rows, numeric, self.is_grouped)
         return Matrix.of(shown) if self.can_turn else shown
 
-    @property
-    def rows(self) -> Sequence[Sequence[str]]:
-        """The displayed cells."""
-        return self.layout().rows
-
     def _is_numeric(self, column: Column) -> bool:
         if column.unit is None:
             return any(is_number(column.values[row]) for row in self.displayed_rows)

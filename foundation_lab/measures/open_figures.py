@@ -27,7 +27,6 @@ if TYPE_CHECKING:
 
     from foundation_lab.measures.items import Numbers
     from foundation_lab.measures.periods import Period
-    from foundation_lab.units.values import Formatter
 
 AT_LEAST: Final = "_at_least"
 AT_MOST: Final = "_at_most"
@@ -117,13 +116,6 @@ def went(before: float, after: float, *, up: bool) -> bool:
     """Return whether a figure moved in a direction, whatever the work of unknown outcome does."""
     before, after = nearest(before, after)
     return after > before if up else after < before
-
-
-def text_of(value: Any, unit: str, write: Formatter) -> str:
-    """Return a value in words, or its bounds if it is open."""
-    if isinstance(value, OpenFigure):
-        return write.bounds(*value.bounds, unit)
-    return write.value(value, unit)
 
 
 def without_open(values: Sequence[Any]) -> list[Any]:

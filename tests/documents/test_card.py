@@ -2,10 +2,13 @@ import pickle
 
 import pytest
 
+from foundation_lab.documents.blocks import for_readers
 from foundation_lab.documents.card import Card
 from foundation_lab.documents.cells import Strong
+from foundation_lab.documents.html import for_notebook
 from foundation_lab.documents.layout import TextTable
 from foundation_lab.documents.table import Table
+from foundation_lab.documents.text import render
 from foundation_lab.prose import Note, code, plain
 from foundation_lab.units.clock import Clock
 from foundation_lab.units.values import PER_SECOND, SECONDS, SHARE, TEXT, TIME, Formatter
@@ -19,7 +22,7 @@ CARD = Card(
 
 
 def test_layout_as_text():
-    assert CARD.text().splitlines() == [
+    assert render(CARD.blocks()).splitlines() == [
         "`web` is slow.",
         "",
         "stream   p99",
@@ -32,19 +35,19 @@ def test_layout_as_text():
 
 def test_html_has_every_part():
     for part in ("<code>web</code> is slow", "<b>12 s</b>", "2 runs failed", "Seed 1."):
-        assert part in CARD.html()
+        assert part in for_notebook(CARD.blocks())
 
 
 def test_advice_is_dropped_for_reports_even_after_pickling():
-    card = pickle.loads(pickle.dumps(CARD)).without_advice()
-    assert (card.footer, card.cautions) == (("seed 1",), ("2 runs failed",))
+    blocks = for_readers(pickle.loads(pickle.dumps(CARD)).blocks())
+    assert render(blocks).splitlines()[-2:] == ["Caution: 2 runs failed.", "Seed 1."]
 
 
 def test_names_stay_text():
     name = "<i>`\x1b[31m"
     card = Card(code(name), Table.of({name: TEXT}, [[name], [Strong(name)]]), [name], [name])
-    assert "<i>" not in card.html()
-    assert "\x1b" not in card.text() + card.html()
+    assert "<i>" not in for_notebook(card.blocks())
+    assert "\x1b" not in render(card.blocks()) + for_notebook(card.blocks())
     assert plain(f"{code('a`b')} and {code('c')}") == "a'b and c"
 
 
@@ -74,7 +77,7 @@ def test_a_slope_suits_the_length_of_the_run(length, text):
 
 @pytest.mark.parametrize("caution", ["it is slow", "Caution: It is slow.", "Caution (n=2): Slow."])
 def test_caution_is_labelled_once(caution):
-    assert Card("", cautions=[caution]).text().count("Caution") == 1
+    assert render(Card("", cautions=[caution]).blocks()).count("Caution") == 1
 
 
 @pytest.mark.parametrize(

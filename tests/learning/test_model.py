@@ -214,5 +214,7 @@ def test_calibration_runs_the_correlated_model_and_compares_the_busiest_entry(le
 def test_a_cell_shows_the_remarks_as_paragraphs_which_wrap_between_words(learn):
     model = learn(*shop())
     page = BeautifulSoup(model._repr_html_(), "html.parser")
-    assert [each.text for each in page.select("p, pre")] == repr(model).split("\n\n")
-    assert [each.text.split()[0] for each in page.select("pre")] == ["endpoint", "service"]
+    assert {remark.replace("`", "") for remark in model.remarks()} <= {
+        each.text for each in page.select("div")
+    }
+    assert [each.th.text for each in page.select("table")] == ["endpoint", "service"]

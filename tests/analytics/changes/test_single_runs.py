@@ -229,7 +229,7 @@ def test_requests_that_a_breaker_refuses_are_no_slice_of_the_verdict():
 
     cure = lab.compare(guarded(fl.Outage(start=30, duration=200)), guarded())
     assert [change.slice for change in cure.findings] == ["all requests"]
-    assert [row[:2] for row in cure._card.table.rows] == [["web", "81 % → 0 %*"]]
+    assert [row[:2] for row in cure._card.table.layout().rows] == [["web", "81 % → 0 %*"]]
 
 
 def diverted(*faults, error_rate=0, by_hand=False):

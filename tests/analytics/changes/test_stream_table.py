@@ -65,7 +65,7 @@ def test_the_headline_has_the_metric_that_moved_most_and_both_sides(before, afte
 
 def test_a_backlog_gets_a_column_and_a_caution():
     found = replayed(slots=2)
-    assert [row[-1] for row in found._card.table.rows] == ["11 → 136*", "2 → 63*"]
+    assert [row[-1] for row in found._card.table.layout().rows] == ["11 → 136*", "2 → 63*"]
     (backlog,) = found.cautions
     assert "`free`, `paid`" in backlog
 
@@ -100,7 +100,7 @@ def test_a_small_slowdown_is_a_finding_but_no_regression():
 
 def test_a_short_harm_has_a_row_for_its_period():
     found = change_of_desk(40, 30, slow_for=4)
-    assert [row[0] for row in found._card.table.rows] == ["web, 10–14 s", "web"]
+    assert [row[0] for row in found._card.table.layout().rows] == ["web, 10–14 s", "web"]
     assert found.headline.endswith(" during 10–14 s.")
 
 
@@ -125,7 +125,7 @@ def test_a_timeout_is_no_speed_up_in_a_sweep():
         ("errors", True)
     ]
     assert not found.undecided
-    assert found._card.table.rows[0][:2] == ["limit=0.2", "web"]
+    assert found._card.table.layout().rows[0][:2] == ["limit=0.2", "web"]
 
 
 def test_open_connections_are_no_overload():
@@ -179,7 +179,7 @@ def change_of_library(slots, **change):
 def test_another_mix_of_clients_adds_no_figures_of_all_requests():
     found = change_of_library(4, exports=2.5)
     assert {("exports", "p99", True), ("exports", "throughput", None)} < {*moves(found, "moves")}
-    assert {row[0] for row in found._card.table.rows} == {"exports", "readers"}
+    assert {row[0] for row in found._card.table.layout().rows} == {"exports", "readers"}
 
 
 def test_another_mix_of_clients_adds_no_note_on_all_requests():

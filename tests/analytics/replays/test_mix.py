@@ -41,7 +41,7 @@ def test_a_new_or_vanished_client_changes_only_the_traffic():
             ("mirror", presence)
         ]
         assert presence in found.headline
-        assert found._card.table.rows[0][0] == f"mirror ({presence})"
+        assert found._card.table.layout().rows[0][0] == f"mirror ({presence})"
 
 
 def test_failures_of_a_new_client_count_towards_all_requests():

@@ -7,6 +7,7 @@ from foundation_lab.experiments.comparison.parameters import varied
 from foundation_lab.experiments.comparison.trends import Trend
 from foundation_lab.experiments.comparison.verdicts import findings
 from foundation_lab.experiments.outcome import Outcome
+from foundation_lab.prose import sentences
 from tests.experiments.comparison.by_hand import costs, measured, over_n, results_of, served
 
 
@@ -144,19 +145,19 @@ def test_unconfirmed_difference_is_tentative_in_either_direction(sign, cell):
         served(0.99 + extra / 1000, mean=1 + (extra - 3) / 100, p99=9 * (1 + extra / 9) ** sign)
         for extra in (1, 2, 3, 5)
     ]
-    assert over_n(before, after)._card.table.rows[1][-1] == cell
+    assert over_n(before, after)._card.table.layout().rows[1][-1] == cell
 
 
 @pytest.mark.parametrize("shifts", [(0, 1, -3, 3), (0, 1, -3, 3, -30, 30)])
 def test_marks_and_footer_follow_the_summary(shifts):
     results = costs([50] * 4, *([50 + by + noise for noise in (-2, 0, 0, 2)] for by in shifts))
     rows, card = results.summary()[1:].to_dicts(), results._card
-    cells = [row[1] for row in card.table.rows[1:]]
+    cells = [row[1] for row in card.table.layout().rows[1:]]
     assert ["(" in cell for cell in cells] == [row["p_value"] < 0.05 for row in rows]
     is_firm = ["(" in cell and "possibly" not in cell for cell in cells]
     assert is_firm == [row["significant"] for row in rows]
-    assert "possibly" in card.footer_line
-    assert ("other marks" in card.footer_line) == any(is_firm)
+    assert "possibly" in sentences(card.footer)
+    assert ("other marks" in sentences(card.footer)) == any(is_firm)
 
 
 @pytest.mark.parametrize(

@@ -168,7 +168,7 @@ def test_other_limits_and_windows_are_other_columns():
 
 def test_large_sweep_shows_the_baseline_and_the_best_settings():
     results = limited(costs(*range(40, 0, -1)), 30)
-    shown = [row[0] for row in results._card.table.rows]
+    shown = [row[0] for row in results._card.table.layout().rows]
     assert len(shown) < 40
     assert shown[:3] == ["n=1", "n=11", "n=12"]
     assert len(results.objective_table()) == 40

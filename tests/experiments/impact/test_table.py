@@ -13,6 +13,7 @@ from foundation_lab.analytics.fault_effects.reactions import FALLBACKS, OPENINGS
 from foundation_lab.documents.cells import Strong
 from foundation_lab.experiments.impact import ranking, wording
 from foundation_lab.experiments.impact.table import fault_card, fault_frame
+from foundation_lab.prose import sentences
 from foundation_lab.units.values import Formatter
 from tests.analytics.replays.by_hand import UNTIL, as_ledger, fault
 from tests.analytics.replays.fault_tables import OUTAGE, steady, with_rerun
@@ -59,7 +60,7 @@ def test_a_rerun_shows_a_cause(run, effect):
 def test_one_run_shows_only_a_coincidence_and_says_so(run, effect):
     card = card_of(run, usual=None)
     assert card.headline == f"{effect} the {NAME}."
-    assert "no rerun" in card.footer_line
+    assert "no rerun" in sentences(card.footer)
 
 
 def test_a_fault_from_the_start_needs_a_rerun():
@@ -81,13 +82,13 @@ def test_a_fault_is_named_once_and_only_degraded_metrics_are_bold():
 def test_stuck_unfinished_and_missing_work_are_visible():
     stuck = card_of(steady(hung=DURING))
     assert stuck.cautions == ["stuck work counts as failed: 50 `c0` requests"]
-    assert stuck.table.rows[0][-1] == "100 s, partly"
+    assert stuck.table.layout().rows[0][-1] == "100 s, partly"
     late = range(240, UNTIL)
     (caution,) = card_of(
         steady(late, range(60, 0, -1), waiting=late, failed=range(50, 240))
     ).cautions
     assert "60 `c0` requests" in caution
-    assert card_of(THINNED).table.rows[0][-2] == "1/s → 0/s"
+    assert card_of(THINNED).table.layout().rows[0][-2] == "1/s → 0/s"
     assert not card_of(steady(failed=DURING)).cautions
 
 
@@ -95,8 +96,11 @@ def test_a_long_table_omits_only_repetitions():
     starts = range(10, 290, 20)
     faults = [fault(start, start + 5, target="db" if start < 270 else "disk") for start in starts]
     card = card_of(steady(failed=[start + n for start in starts for n in range(5)]), faults)
-    assert (len(card.table.rows), card.table.rows[-1][0]) == (13, "disk outage, 270–275 s")
-    assert "1 smaller row for the same faults" in card.footer_line
+    assert (len(card.table.layout().rows), card.table.layout().rows[-1][0]) == (
+        13,
+        "disk outage, 270–275 s",
+    )
+    assert "1 smaller row for the same faults" in sentences(card.footer)
 
 
 def test_the_frame_has_both_sides_of_each_metric():

@@ -195,7 +195,7 @@ def test_names_stay_text_in_html():
 def test_tie_is_not_described_as_a_lack_of_seeds():
     tied, close = (cheapest(costs([1, 2], other)) for other in ([1, 2], [2, 1]))
     assert tied._card.findings != close._card.findings
-    assert ["[" in best._card.table.rows[1][2] for best in (tied, close)] == [False, True]
+    assert ["[" in best._card.table.layout().rows[1][2] for best in (tied, close)] == [False, True]
 
 
 def test_plot_uses_the_confidence_and_the_labels():

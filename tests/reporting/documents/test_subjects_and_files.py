@@ -84,10 +84,10 @@ def test_sweep_without_a_difference_says_so(tmp_path):
 def test_comparison_opens_in_plain_words(run, tmp_path):
     text, page = verdict(lab.compare(run, shop(mean=0.2)), tmp_path)
     assert text.startswith("users p99 latency rose from 216 ms to 863 ms.")
-    assert page.section["class"] == ["trouble"]
+    assert page.section["class"] == ["bad"]
     text, page = verdict(lab.compare(shop(mean=0.2), run), tmp_path)
     assert text.startswith("users p99 latency fell")
-    assert not page.select(".trouble")
+    assert not page.select(".bad")
     assert verdict(lab.compare(run, shop(2)), tmp_path)[0].startswith("No metric")
 
 

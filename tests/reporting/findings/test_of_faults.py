@@ -100,7 +100,7 @@ def test_a_fallback_that_hides_a_fault_is_named():
 
 def test_lasting_harm_is_visible_below_a_larger_one_that_ended():
     found = answer_on(run_of(fl.Outage(start=5, duration=20), fl.ErrorRate(rate=1, start=55)))
-    assert [row[-1] for row in found.card.table.rows] == ["25 s", "not recovered"]
+    assert [row[-1] for row in found.card.table.layout().rows] == ["25 s", "not recovered"]
 
 
 def test_defects_and_a_standstill_open_the_answer_and_overdue_work_is_no_success():
@@ -141,7 +141,7 @@ def test_work_that_hangs_without_faults_is_not_blamed_on_them():
         return sim
 
     card = answer_on(lab.run(model, until=60)).card
-    assert [row[1] for row in card.table.rows] == ["web"]
+    assert [row[1] for row in card.table.layout().rows] == ["web"]
     assert "even without faults, 2 of 2 `batch` requests never finished" in card.findings
 
 

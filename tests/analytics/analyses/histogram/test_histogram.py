@@ -41,13 +41,13 @@ def test_the_headline_and_the_table_show_the_fullest_bin_of_the_slowest_stream()
     rows = pl.DataFrame({"stream": list("abbbb"), "duration": [3.0, 1, 40.5, 40.6, 51]})
     result = lab.histogram(rows)
     assert re.findall(r"\d+", result.headline) == ["1", "51", "40", "41", "50"]
-    assert [row[1] for row in result._card.table.rows] == ["1", "40", "50", "3"]
+    assert [row[1] for row in result._card.table.layout().rows] == ["1", "40", "50", "3"]
 
 
 @pytest.mark.parametrize(("bins", "shown"), [(30, 60), (31, 31), (70, 60)])
 def test_a_long_table_ends_with_a_whole_histogram_if_one_fits(bins, shown):
     series = pl.DataFrame({name: np.linspace(0, 1, 99) for name in "abc"})
-    assert len(lab.histogram(series, bins=bins)._card.table.rows) == shown
+    assert len(lab.histogram(series, bins=bins)._card.table.layout().rows) == shown
 
 
 def test_a_constant_has_one_visible_bin():

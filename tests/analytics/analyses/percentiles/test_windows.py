@@ -158,7 +158,7 @@ def test_the_headline_and_the_table_show_the_worst_windows(q, order):
     assert "".join(result.frame["stream"].unique(maintain_order=True)) == order
     worst = {"b": "70", "c": "40"}
     assert re.findall(r"(\d+)–", result.headline) == [worst[name] for name in order[:2]]
-    shown = {tuple(row[:2]) for row in result._card.table.rows}
+    shown = {tuple(row[:2]) for row in result._card.table.layout().rows}
     assert {("b", "70 s"), ("c", "40 s")} <= shown
     assert "rows," not in result.plot().to_json()
 
