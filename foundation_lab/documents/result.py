@@ -102,7 +102,7 @@ class Result:
         return output.path
 
     def __repr__(self) -> str:
-        return text.render(self._blocks())
+        return text.for_stdout(text.render(self._blocks()))
 
     def _repr_html_(self) -> str:
         return html.for_notebook(self._blocks())

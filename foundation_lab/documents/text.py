@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import math
+import re
+import sys
 from itertools import groupby
 from typing import TYPE_CHECKING, Final
 
@@ -29,6 +31,16 @@ _LABELS: Final = {Role.CAUTION: "Caution: ", Role.ADVISORY: "Note: "}
 def render(blocks: Sequence[Block], width: float = math.inf) -> str:
     """Return blocks wrapped to `width`. Folded sections are left out, as on a page."""
     return "\n\n".join(filter(None, _passages(blocks, width)))
+
+
+def for_stdout(text: str) -> str:
+    """Replace the symbols of limits if `print` cannot encode them, as in a Windows log file."""
+    try:
+        "✗≤≥".encode(getattr(sys.stdout, "encoding", None) or "utf-8")
+    except UnicodeEncodeError:  # the replacements are equally long, so columns stay aligned
+        text = re.sub("≤ ?", "<=", text.replace("✗", "x").replace("✓", "+"))
+        return re.sub("≥ ?", ">=", text)
+    return text
 
 
 def labelled(paragraph: Paragraph) -> str:

@@ -17,10 +17,9 @@ import polars as pl
 from foundation_lab._interface.suggestions import explains_keywords, refuse_unknown_keywords
 from foundation_lab.analytics.arguments import require_confidence
 from foundation_lab.analytics.objectives import frame as objective_frame
-from foundation_lab.analytics.objectives.display import for_stdout
 from foundation_lab.documents.frames import with_units
 from foundation_lab.documents.result import Result
-from foundation_lab.documents.text import render
+from foundation_lab.documents.text import for_stdout, render
 from foundation_lab.errors import EventsNotKept, InvalidRecording, UnknownName
 from foundation_lab.experiments import saved
 from foundation_lab.experiments.cautions import cautions_of, sample_size

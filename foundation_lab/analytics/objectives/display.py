@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import re
-import sys
 from collections import defaultdict
 from typing import TYPE_CHECKING, Final
 
@@ -92,16 +90,6 @@ def contest_text(table: ObjectiveTable, target: Target) -> str:
     if len(meeting) == 1:
         return f"only {_names(table, meeting)} meets {target.label}"
     return f"{len(meeting)} of {len(having)} settings meet {target.label}"
-
-
-def for_stdout(text: str) -> str:
-    """Replace the table's symbols if `print` cannot encode them, as in a Windows log file."""
-    try:
-        f"{MISSED}≤≥".encode(getattr(sys.stdout, "encoding", None) or "utf-8")
-    except UnicodeEncodeError:  # the replacements are equally long, so columns stay aligned
-        text = re.sub("≤ ?", "<=", text.replace(MISSED, "x").replace("✓", "+"))
-        return re.sub("≥ ?", ">=", text)
-    return text
 
 
 def _of_leaders(table: ObjectiveTable, every: str) -> str:

@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING, Any, Final
 
 import polars as pl
 
-from foundation_lab.analytics.objectives.display import for_stdout
 from foundation_lab.analytics.overview import tables
 from foundation_lab.analytics.overview.chart import chart_of
 from foundation_lab.analytics.overview.components import OF_RESOURCES, OF_STORES
@@ -65,9 +64,6 @@ class Overview(Result):
         of_resources = dict.fromkeys([*OF_RESOURCES, *OF_STORES, *_OF_CAPACITY], pl.Float64)
         frames = _totals(runs, STREAM, of_streams), _totals(runs, RESOURCE, of_resources)
         return cls(*frames, _series(runs), _runs=runs, _card=card, _objectives=objectives)
-
-    def __repr__(self) -> str:
-        return for_stdout(super().__repr__())
 
     def _blocks(self) -> list[Block]:
         """Return the verdicts, the grid, and then the tables that explain it."""

@@ -22,7 +22,7 @@ from foundation_lab.experiments.impact.counterfactuals import (
     model_for_counterfactuals,
     unless_impossible,
 )
-from foundation_lab.experiments.impact.effect import Effect, InjectedFault
+from foundation_lab.experiments.impact.effect import Effect
 from foundation_lab.experiments.impact.result import Impact
 from foundation_lab.experiments.impact.violations import violations_of
 from foundation_lab.experiments.models.source import (
@@ -179,8 +179,7 @@ def _effect(
 ) -> Effect:
     """Return what the fault that a counterfactual left out added to the others."""
     added = measured.added(counterfactual)
-    fault = InjectedFault.of(added.episode.faults)
-    return Effect(fault, added, _recovery_from(added.episode, episodes))
+    return Effect(added, _recovery_from(added.episode, episodes))
 
 
 def _recovery_from(fault: Episode, episodes: tuple[Finding, ...]) -> float | None:

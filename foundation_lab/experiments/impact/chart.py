@@ -128,13 +128,13 @@ def _heading(panel: _Panel) -> str:
 def _acting_together(impact: Impact) -> dict[str, dict[str, Items]]:
     """Return the work by kind without each fault whose effect no episode shows on its own."""
     alone = {finding.episode.faults for finding in impact.episodes}
-    uses = Counter(added.fault.name for added in impact._effects)
+    uses = Counter(added.name for added in impact._effects)
     repeats = {}
     for added in impact._effects if len(impact._effects) > 1 else ():
         if added.finding.episode.faults not in alone:
-            name = f"without {shortened(added.fault.name, LONGEST_TITLE // 2)}"
-            if uses[added.fault.name] > 1:
-                name += f" from {impact.recording.clock.text(added.fault.start)}"
+            name = f"without {shortened(added.name, LONGEST_TITLE // 2)}"
+            if uses[added.name] > 1:
+                name += f" from {impact.recording.clock.text(added.start)}"
             effects = added.finding.episode.effects
             repeats[name] = {effect.pair.kind.name: effect.of_kind.before for effect in effects}
     return repeats

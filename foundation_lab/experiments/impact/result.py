@@ -206,20 +206,20 @@ class Impact(Result):
 
 
 def _row(effect: Effect, violations: tuple[Violation, ...]) -> tuple[Any, ...]:
-    fault, worst = effect.fault, effect.finding.episode.effects[0]
+    faults, worst = effect.faults, effect.finding.episode.effects[0]
     counterfactual, run = worst.of_kind.before, worst.of_kind.after
     return (
-        fault.plans[0],
-        fault.kind,
-        ", ".join(fault.targets),
-        len(fault.spans),
-        fault.start,
-        fault.end,
+        faults[0].plan,
+        faults[0].kind,
+        ", ".join(dict.fromkeys(each.target for each in faults)),
+        len({(each.start, each.end) for each in faults}),
+        effect.start,
+        max(each.end for each in faults),
         effect.recovered,
         int(run.is_failed.sum() - counterfactual.is_failed.sum()),
         float(run.elapsed.sum() - counterfactual.elapsed.sum()),
         int(run.is_open.sum() - counterfactual.is_open.sum()),
         worst.is_clear,
         worst.pair.kind.name,
-        ", ".join(rules_violated_by(effect.finding.episode.faults, violations)) or None,
+        ", ".join(rules_violated_by(faults, violations)) or None,
     )
