@@ -33,6 +33,7 @@ if TYPE_CHECKING:
     from foundation_lab.analytics.overview.limits import Limits
     from foundation_lab.analytics.overview.runs import Run
     from foundation_lab.analytics.stats.floats import Numbers
+    from foundation_lab.recording.events import Events
     from foundation_lab.recording.recording import Recording
 
 OF_RESOURCES: Final = ("utilisation", "mean_wait", "mean_queue")
@@ -104,7 +105,7 @@ def _resources(
 
 
 def _replica_sets(
-    run: Recording, edges: Numbers, slots: Mapping[str, Sequence[Level]]
+    run: Events, edges: Numbers, slots: Mapping[str, Sequence[Level]]
 ) -> Iterator[Track]:
     replica = events.replica
     states = {replica.Ready: 1, replica.Started: 0, replica.Draining: 0, replica.Stopped: 0}
@@ -128,7 +129,7 @@ def _replica_sets(
         )
 
 
-def cache_tracks(run: Recording, edges: Numbers) -> Iterator[Track]:
+def cache_tracks(run: Events, edges: Numbers) -> Iterator[Track]:
     """Yield the lookups and the hit ratio of each cache that was used."""
     grid = _grid(edges)
     lookups = with_values(run, {events.cache.Hit: 1, events.cache.Miss: 0})
@@ -146,7 +147,7 @@ def cache_tracks(run: Recording, edges: Numbers) -> Iterator[Track]:
         yield Track(CACHE, name, totals, windows)
 
 
-def _breakers(run: Recording, edges: Numbers) -> Iterator[Track]:
+def _breakers(run: Events, edges: Numbers) -> Iterator[Track]:
     if run.facts.files:  # an import has none
         return
     grid, first, last = _grid(edges), float(edges[0]), float(edges[-1])
@@ -171,7 +172,7 @@ def _breakers(run: Recording, edges: Numbers) -> Iterator[Track]:
         yield Track(BREAKER, name, totals, {key: own.tolist() for key, own in windows.items()})
 
 
-def _balancers(run: Recording, edges: Numbers) -> Iterator[Track]:
+def _balancers(run: Events, edges: Numbers) -> Iterator[Track]:
     """Yield the load balancers, and the outlier detectors that work without one."""
     started = run.frame(events.service.Started, ["service", "kind"])
     names = started.filter(pl.col("kind").is_in(["load_balancer", "outlier_detector"]))["service"]
@@ -188,7 +189,7 @@ def _balancers(run: Recording, edges: Numbers) -> Iterator[Track]:
         yield _with_levels(Track(BALANCER, name, {}, {}), edges, ejected=ejected)
 
 
-def _rate_limiters(run: Recording, edges: Numbers) -> Iterator[Track]:
+def _rate_limiters(run: Events, edges: Numbers) -> Iterator[Track]:
     """Yield the client rate limiters that were throttled. Before that, they have no limit."""
     if events.client_rate.Throttled.event_name not in run.counts:
         return
@@ -204,7 +205,7 @@ def _rate_limiters(run: Recording, edges: Numbers) -> Iterator[Track]:
         yield _with_levels(Track(RATE_LIMITER, name, {}, {}), edges, rate_limit=limit)
 
 
-def with_values(run: Recording, values: Mapping[Any, int], *columns: str) -> pl.DataFrame:
+def with_values(run: Events, values: Mapping[Any, int], *columns: str) -> pl.DataFrame:
     """Return `time`, `service_id` and further columns of some events, each with its `value`."""
     wanted = ["sequence", "time", "service_id", *columns]
     frames = (

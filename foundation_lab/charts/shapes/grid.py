@@ -200,7 +200,7 @@ def _cells(
     for column, panel in enumerate(row.panels):
         if isinstance(panel, Panel):
             yield _lines(panel, time, pen, write)
-        else:
+        elif isinstance(panel, Strips):
             yield _strips(panel, time, write, is_labelled=column == 0)
 
 
