@@ -50,10 +50,10 @@ class Level(NamedTuple):
 
         def integrals(values: Numbers) -> Numbers:
             areas = np.append(0, np.cumsum(values * np.diff(knots)))
-            return np.diff(np.interp(edges, knots, areas))
+            return np.asarray(np.diff(np.interp(edges, knots, areas)))
 
-        means = ratio(integrals(np.where(is_finite, self.values, 0)), integrals(is_finite))
-        return np.asarray(means.round(9))
+        sums = integrals(np.where(is_finite, self.values, 0))
+        return ratio(sums, integrals(is_finite)).round(9)
 
     def extremes(self, first: float, last: float) -> tuple[float, float]:
         """Return the lowest and the highest value that lasted for some time within a period."""

@@ -73,6 +73,8 @@ def test_each_run_has_its_own_capacity_and_a_sweep_spans_its_seeds():
 
     pooled = lab.overview(lab.sweep(by_seed, seeds=2, until=20, workers=0, progress=False))
     assert capacity_of(pooled) == [(0, 3.75, 10)]
+    results = lab.sweep(by_seed, seeds=2, until=12, workers=0)
+    assert capacity_of(lab.overview(results, start=6)) == [(6, 8, 10)]
 
 
 @pytest.mark.parametrize("kind", ["backend", "pool", "load_shedder"])
@@ -140,6 +142,21 @@ def test_a_replica_set_has_a_row_of_its_own():
     assert {1, 2, 5} in drawn(found)
 
 
+def test_a_draining_replica_is_not_ready_and_its_cores_are_not_capacity():
+    def make(name):
+        server = fl.Server(sim, name, workers=3, cores=2)
+        server.endpoint(lambda call: call.work(9), "get")
+        return server
+
+    sim = fl.Simulation(1)
+    web = fl.ReplicaSet(sim, "web", make, replicas=2)
+    fl.Workload(sim, "users", fl.timestamps([1, 1]), web.endpoint("get"))
+    at(sim, 5, lambda: web.scale(1))
+    found = lab.overview(lab.run(sim, until=15), window=5)
+    assert values(found, "web", "mean_ready") == [2, 1, 1]
+    assert values(found, "web", "mean_capacity") == [6, 6, 3]
+
+
 def test_a_cache_has_its_hit_ratio():
     sim = fl.Simulation(1)
     cache, db = fl.Cache(sim, "prices", ttl=7), fl.Backend(sim, "db", service_time=0.1)
@@ -177,6 +194,18 @@ def test_a_breaker_has_the_periods_in_which_it_was_open():
     assert {20, 100, 0} in drawn(found)
     (row,) = rows_of(lab.overview(runs[1].between(8, 12)), "Circuit breakers")
     assert (row["time open"], row["open"]) == ("2 s", "8–10 s")
+    (row,) = rows_of(lab.overview(runs[1], start=12), "Circuit breakers")
+    assert (row["time open"], row["open"]) == ("1 s", "16–17 s")
+
+
+def test_a_half_open_breaker_is_not_open():
+    sim, change = fl.Simulation(1), fl.CircuitBreaker.StateChange
+    fl.Workload(sim, "web", fl.constant_rate(1), lambda: sim.sleep(0.1))
+    at(sim, 2, lambda: sim.telemetry.emit(change("fuse", "closed", "open", "failures")))
+    at(sim, 6, lambda: sim.telemetry.emit(change("fuse", "open", "half_open", "waited")))
+    found = lab.overview(lab.run(sim, until=10), window=5)
+    assert values(found, "fuse", "open") == [0.6, 0.2]
+    assert values(found, "fuse", "half_open") == [0, 0.8]
 
 
 def detected(seed):
@@ -225,10 +254,11 @@ def test_a_workbook_has_the_range_as_numbers(tmp_path):
 def test_a_client_rate_limiter_has_a_limit_once_it_is_throttled():
     sim = fl.Simulation(1)
     quota = fl.RateLimiter(sim, "table", lambda: fl.TokenBucket(rate=5, capacity=30))
-    sdk = fl.pipeline(fl.ClientRateLimiter(sim, "sdk"), quota)
+    sdk = fl.pipeline(limiter := fl.ClientRateLimiter(sim, "sdk"), quota)
+    fl.inject(sim, limiter, fl.Crash(), when=fl.Once(at=12))
     fl.Workload(sim, "users", fl.constant_rate(10), lambda: sdk.call(lambda: sim.sleep(0.1)))
-    run = lab.run(sim, until=12)
-    before, _, after = values(lab.overview(run, window=4), "sdk", "mean_rate_limit")
+    run = lab.run(sim, until=16)
+    before, _, after, down = values(lab.overview(run, window=4), "sdk", "mean_rate_limit")
     rates = run.frame(fl.ClientRateLimiter.Permitted)["rate"]
-    assert before is None
+    assert (before, down) == (None, None)
     assert rates.min() <= after <= rates.max()
