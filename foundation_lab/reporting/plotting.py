@@ -25,12 +25,12 @@ from foundation_lab.analytics.plots.frames import frame_chart
 from foundation_lab.analytics.plots.objectives import objective_chart
 from foundation_lab.analytics.runs import require_runs, stacked
 from foundation_lab.analytics.subjects import TAKE_RUNS, refuse_several, unmixed
-from foundation_lab.analytics.traces.ids import full_id
 from foundation_lab.analytics.traces.sequence_rows import chart_of_request
 from foundation_lab.analytics.traces.waterfall import waterfall
 from foundation_lab.charts.drawing.chart import Chart
 from foundation_lab.errors import warn
 from foundation_lab.recording import dataframes
+from foundation_lab.recording.ids import full_id
 from foundation_lab.recording.overview import text_of_sample_rate
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.work.kinds import REQUESTS, main_work

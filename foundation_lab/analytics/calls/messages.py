@@ -16,7 +16,7 @@ from foundation_lab.analytics.arguments import require_columns
 from foundation_lab.analytics.calls.traced_messages import traced_messages
 from foundation_lab.analytics.display import About, described
 from foundation_lab.analytics.frames import Frame, Rows, as_polars, require_recording
-from foundation_lab.analytics.traces.ids import full_id
+from foundation_lab.recording.ids import full_id
 from foundation_lab.recording.inputs import opens_paths
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.sessions.table import TOO_LATE, sessions_of

@@ -7,5 +7,5 @@ Start with `waterfall`. It draws the `legs` that one of these modules finds:
 - `queued`: what became of the queue messages in a simulation.
 - `traced`: a journey through the spans of an application, or through imported traces.
 
-`sequence_rows` derives a sequence diagram, and `ids` completes the prefix of an id.
+`sequence_rows` derives a sequence diagram, and `recording.ids` completes the prefix of an id.
 """

@@ -27,7 +27,7 @@ from foundation_lab.recording.work.rows import unread_queues
 from foundation_lab.telemetry.events import queue
 
 if TYPE_CHECKING:
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
     from foundation_lab.telemetry.event import Event
 
 _OUTCOMES: Final[dict[type[Event], str]] = {
@@ -42,7 +42,7 @@ _EXITS: Final[dict[type[Event], tuple[str, str]]] = {
 }
 
 
-def message_legs(run: Recording, origin: int) -> tuple[list[Leg], dict[int, Leg]]:
+def message_legs(run: Events, origin: int) -> tuple[list[Leg], dict[int, Leg]]:
     """Return the legs below each publication, and the delivery that each answer ended."""
     published = with_origins(run, run.frame(queue.Published), "sequence").filter(origin=origin)
     events: dict[str, list[dict[str, Any]]] = defaultdict(list)

@@ -14,11 +14,11 @@ from foundation_lab.analytics.arguments import require_columns
 from foundation_lab.analytics.calls.messages import messages, select_messages
 from foundation_lab.analytics.calls.session_example import example_session, role_of
 from foundation_lab.analytics.frames import require_recording, seconds_in
-from foundation_lab.analytics.traces.ids import full_id
 from foundation_lab.charts.drawing.canvas import empty_chart
 from foundation_lab.charts.drawing.chart import Chart
 from foundation_lab.charts.plotly.writing import label
 from foundation_lab.charts.shapes.sequence import Row, Sequence, places_of, rounded
+from foundation_lab.recording.ids import full_id
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.sessions.labels import ending_text, noun_for
 from foundation_lab.recording.sessions.legacy import NO_RESULT

@@ -36,10 +36,10 @@ from foundation_lab.telemetry.events import model, queue, retry
 if TYPE_CHECKING:
     from collections.abc import Hashable, Iterator
 
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
 
 
-def journey_of(recording: Recording, request: str | int | None) -> Trace | None:
+def journey_of(recording: Events, request: str | int | None) -> Trace | None:
     """Return a journey by correlation id or row number, or else the slowest one, if any."""
     run = whole_run(recording)
     if isinstance(request, str) and has_entities(run):
@@ -55,7 +55,7 @@ def journey_of(recording: Recording, request: str | int | None) -> Trace | None:
     return Trace(whole, _through_services(run, row["origin"]))
 
 
-def _with_id(run: Recording, request: str) -> pl.DataFrame:
+def _with_id(run: Events, request: str) -> pl.DataFrame:
     """Return the journey that contains an id, which may be that of one of its sessions."""
     work = Work(JOURNEYS, run)
     journeys = pl.concat([work.ended, work.unfinished])
@@ -66,7 +66,7 @@ def _with_id(run: Recording, request: str) -> pl.DataFrame:
     return journeys.filter(pl.col("origin").is_in(origins.tolist()))
 
 
-def _in_row(recording: Recording, number: int | None) -> pl.DataFrame:
+def _in_row(recording: Events, number: int | None) -> pl.DataFrame:
     work = Work(PROCESSES if has_entities(recording) else JOURNEYS, recording)
     ended = work.listed
     if number is None:
@@ -83,7 +83,7 @@ def _in_row(recording: Recording, number: int | None) -> pl.DataFrame:
 # -- SimPy models ----------------------------------------------------------------------------------
 
 
-def _of_span(run: Recording, request: str) -> Trace | None:
+def _of_span(run: Events, request: str) -> Trace | None:
     """Return the steps of the outermost span with an id. Only spans have ids in a SimPy model."""
     spans = traced.spans_as_work(run)
     spans = spans.filter(traced.has_id(spans, request)).head(1)
@@ -114,7 +114,7 @@ def _of_steps(whole: Leg, steps: pl.DataFrame) -> Trace:
 # -- Services and agents ---------------------------------------------------------------------------
 
 
-def _through_services(run: Recording, origin: int) -> list[Leg]:
+def _through_services(run: Events, origin: int) -> list[Leg]:
     tree = Tree(run, pl.Series([origin]))
     of_messages, answered = message_legs(run, origin)
     calls = {call["sequence"]: call for call in tree.calls.to_dicts()}
@@ -142,7 +142,7 @@ def _through_services(run: Recording, origin: int) -> list[Leg]:
     return [*_wait_legs(run, waits, answered), *legs]
 
 
-def _unfinished_parts(run: Recording, origin: int) -> Iterator[Leg]:
+def _unfinished_parts(run: Events, origin: int) -> Iterator[Leg]:
     rows = pl.concat([parts.requests(run), parts.sessions(run)])
     rows = rows.filter(pl.col("outcome").is_null(), origin=origin)
     anchors = origins_of(run).anchors_before(rows["opened"].to_numpy()).tolist()
@@ -160,7 +160,7 @@ def _name(node: Node, call: dict[str, Any]) -> str:
 
 
 def _waits_in_flight(
-    run: Recording, origin: int, in_flight: dict[Hashable, Leg], known: set[int | None]
+    run: Events, origin: int, in_flight: dict[Hashable, Leg], known: set[int | None]
 ) -> Iterator[Node]:
     """Yield the waits of unfinished requests and deliveries, for which the tree has no nodes."""
     queues = set(run.frame(queue.Published, ["service_id"]).to_series().unique())
@@ -172,7 +172,7 @@ def _waits_in_flight(
             yield wait | times | {"parent": owner.key, "stage": wait["stage"] or "agents"}
 
 
-def _wait_legs(run: Recording, waits: list[Node], answered: dict[int, Leg]) -> Iterator[Leg]:
+def _wait_legs(run: Events, waits: list[Node], answered: dict[int, Leg]) -> Iterator[Leg]:
     """Yield the waits for slots and agents, and the backoffs of retries."""
     backoffs = set(sequences(run, retry.Backoff, model.Call).tolist())
     for wait in waits:

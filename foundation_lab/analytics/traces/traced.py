@@ -31,10 +31,10 @@ from foundation_lab.recording.work.kinds import MESSAGES, Work
 if TYPE_CHECKING:
     from collections.abc import Hashable
 
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
 
 
-def journey_of_spans(run: Recording, request: str | int | None) -> Trace | None:
+def journey_of_spans(run: Events, request: str | int | None) -> Trace | None:
     """Return the spans of `telemetry.span` that belong with an id, by default the slowest ones."""
     spans = spans_as_work(run)
     if request is None and spans.is_empty():
@@ -56,13 +56,13 @@ def has_id(spans: pl.DataFrame, request: str) -> pl.Series:
     return (spans["span_id"] == request) | (spans["correlation_id"] == request)
 
 
-def spans_as_work(run: Recording) -> pl.DataFrame:
+def spans_as_work(run: Events) -> pl.DataFrame:
     """Return the `span_table` with an `outcome`."""
     outcome = pl.when("is_ok").then(pl.lit("ok")).when(~pl.col("is_ok")).then(pl.lit("error"))
     return span_table(run).with_columns(outcome=outcome)
 
 
-def journey_of_calls(run: Recording, request: str | int | None) -> Trace | None:
+def journey_of_calls(run: Events, request: str | int | None) -> Trace | None:
     """Return an imported trace, with the traces of the consumers that link to it."""
     if run.calls.is_empty():
         return None
@@ -83,7 +83,7 @@ def journey_of_calls(run: Recording, request: str | int | None) -> Trace | None:
     return _with_gaps(legs)
 
 
-def _links(run: Recording, calls: pl.DataFrame) -> pl.DataFrame:
+def _links(run: Events, calls: pl.DataFrame) -> pl.DataFrame:
     """Return the consumers' spans with their `sender`, where that is in another trace.
 
     Of a link, an import keeps only when the sender ended. Senders that ended together are left out.

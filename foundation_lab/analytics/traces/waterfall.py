@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING, Final
 from foundation_lab.analytics.calls.call_trees import request_calls
 from foundation_lab.analytics.calls.recordings import Calls, as_recording
 from foundation_lab.analytics.traces import simulated, traced
-from foundation_lab.analytics.traces.ids import full_id
 from foundation_lab.analytics.traces.legs import (
     IN_FLIGHT,
     RETRY_DELAY,
@@ -25,6 +24,7 @@ from foundation_lab.charts.drawing.texts import shortened
 from foundation_lab.charts.palette import BLUE, OUTCOME_COLOURS, PURPLE, RED, SKY, outcome_style
 from foundation_lab.charts.shapes import waterfall as shape
 from foundation_lab.recording.excerpt import whole_run
+from foundation_lab.recording.ids import full_id
 from foundation_lab.recording.time_units import has_unknown_unit
 from foundation_lab.recording.traces.call_table import served_calls
 from foundation_lab.units.formatting import duration_text, moment_text, number_text, unit_of

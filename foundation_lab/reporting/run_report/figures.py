@@ -87,7 +87,10 @@ def example_session(request: Request) -> Iterator[Section]:
     from foundation_lab.reporting.run_report.example_session import example_of
 
     if (example := example_of(request.run)) is not None:
-        blocks = [Paragraph([example.text], Role.FOOTER), Figure(lambda: example.chart)]
+        blocks: list[Block] = [
+            Paragraph([example.text], Role.FOOTER),
+            Figure(lambda: example.chart),
+        ]
         yield Section(example.title, blocks, anchor="one-session")
 
 

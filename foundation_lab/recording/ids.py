@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING, Final, TypeVar
 import polars as pl
 
 from foundation_lab.errors import UnknownName
+from foundation_lab.recording.events import Events
 from foundation_lab.recording.excerpt import whole_run
-from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.sessions.table import sessions_of
 from foundation_lab.recording.work.declared.span_table import span_table
 from foundation_lab.telemetry.events.coordination import MessageSent
@@ -23,7 +23,7 @@ _ID_COLUMNS: Final = ("correlation_id", "session_id", "message_id")
 _LISTED_CANDIDATES: Final = 5
 
 
-def full_id(source: Recording | pl.DataFrame, request: str | _NoId) -> str | _NoId:
+def full_id(source: Events | pl.DataFrame, request: str | _NoId) -> str | _NoId:
     """Return the id of the request, session, span or message that starts with `request`.
 
     A whole id wins over longer ones, so ``vote-1`` is not ambiguous beside ``vote-10``. Anything
@@ -51,7 +51,7 @@ def full_id(source: Recording | pl.DataFrame, request: str | _NoId) -> str | _No
     return next(iter(candidates), request)
 
 
-def _ids_in(source: Recording | pl.DataFrame) -> Iterator[pl.Series]:
+def _ids_in(source: Events | pl.DataFrame) -> Iterator[pl.Series]:
     """Yield all ids in parts, so that a large recording is never in memory as a whole."""
     if isinstance(source, pl.DataFrame):
         yield from (source[name] for name in _ID_COLUMNS if name in source.columns)
