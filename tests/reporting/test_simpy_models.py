@@ -8,6 +8,7 @@ import simpy
 from foundation_lab import analytics, lab
 from foundation_lab.analytics.run_tables.simpy_models import model_processes
 from foundation_lab.analytics.run_tables.waiting import finding
+from foundation_lab.charts.page.graphic import graphic_of
 from foundation_lab.reporting import charts
 from foundation_lab.reporting.findings.evidence import Evidence
 from foundation_lab.reporting.findings.opening import answer, reasons
@@ -217,7 +218,7 @@ def test_store_is_described_in_its_role(build, sentence, role, shown):
     recording = stores.recorded(build, role=role)
     found = answer_of(recording)
     assert (found.card.headline, found.is_trouble) == (sentence, build is stores.overloaded)
-    assert shown in render(recording)
+    assert shown in graphic_of(resources_of(recording)).body
     assert "model_stores" in names_of(recording)
 
 

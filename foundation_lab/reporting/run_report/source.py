@@ -46,7 +46,7 @@ def identity(request: Request) -> Iterator[Block]:
     else:
         about = [overview.period_text(facts), overview.sample_text(facts) or ""]
         about += [] if facts.status == "complete" else [facts.status]
-    yield Paragraph([" · ".join(filter(None, [facts.name, *about]))], Role.HEADLINE)
+    yield _as_it_is(" · ".join(filter(None, [code(facts.name), *about])), Role.TEXT)
 
 
 def scope(request: Request) -> Iterator[Block]:
@@ -94,7 +94,7 @@ def what_was_read(request: Request) -> Iterator[Block]:
     if not facts.files:
         yield _as_it_is(facts.error or "")
         if request.evidence.is_simpy_model:
-            yield from (_as_it_is(note) for note in overview.understood(facts))
+            yield from (_as_it_is(note) for note in facts.notes)
         counts = [(event_text(name), count) for name, count in run.counts.items()]
         table = Table.of({"event": TEXT, "count": COUNT}, counts)
         yield Section(f"{len(run):,} events", [table], is_folded=True)

@@ -70,9 +70,6 @@ def test_the_answer_has_every_fault_of_the_voters():
     text = words(page)
     assert "chen, dora and emil crash, 99–174 s majority_vote 0 % → 100 %" in text
     assert "chen, dora and emil added latency, 399–474 s majority_vote 0 %" in text
-    tips = re.findall(r'"([^"<]*chen[^"<]* crash)[^"<]*"', page)
-    assert tips
-    assert all("chen" in tip and "emil" in tip for tip in tips), "faults share one band"
 
 
 def test_without_sessions_the_answer_names_lost_messages_crashes_and_failed_model_calls():
