@@ -246,3 +246,10 @@ def test_waits_between_spans_are_labelled_as_inferred():
             pass
     assert "inferred" in runs.plot(journey=True).to_json()
     assert "inferred" not in lab.run("first_run", until=1).plot(journey=True).to_json()
+
+
+def test_too_many_legs_keep_a_short_one_that_was_waited_for_before_a_long_one_beside_it():
+    root = Leg(0, None, "root", 0, 10, "ok")
+    beside, awaited = Leg(1, 0, "beside", 0, 9, "ok"), Leg(2, 0, "awaited", 1, 2, "ok")
+    trace = Trace(root, [root, beside, awaited._replace(critical=[(1, 2)])])
+    assert [row.leg.name for row in rows_of(trace, 2)] == ["root", "awaited"]

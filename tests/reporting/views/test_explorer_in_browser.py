@@ -235,3 +235,10 @@ def test_outputs_of_a_notebook_do_not_share_their_selection(page):
     drag(page.locator(".select").first, 11 / 90, 29 / 90)
     lines = [each.input_value() for each in page.locator(".filter").all()]
     assert ["is_between" in line for line in lines] == [True, False]
+
+
+def test_request_lists_the_events_that_led_to_its_end_with_faults_in_bold(page, report):
+    page.goto(report.as_uri() + "#explore")
+    events = page.locator(".requests li")
+    assert events.first.inner_text() == "0 s: buyers request.started"
+    assert events.locator("b").all_inner_texts() == ["payments fault.struck"]
