@@ -117,3 +117,18 @@ def test_names_are_split_where_they_begin_to_differ():
     names = ["customer_facing_ios · a", "customer_facing_ios · b", "customer_facing_web · a", "db"]
     ends = [end for _, end in split_at_difference(names)]
     assert ends == ["ios · a", "ios · b", "web · a", ""]
+
+
+def test_bars_beside_a_line_can_all_be_read():
+    bars, line = Bars("ok", [2.5, 7.5], [1, 2], width=5), Line("offered", [1, 2], [3, 4])
+    assert tooltips(chart(bars, line)) == [
+        ["1 s", "ok: 1", "offered: 3"],
+        ["2 s", "ok: 1", "offered: 4"],
+        ["7.5 s", "ok: 2"],
+    ]
+
+
+def test_hidden_marks_and_points_beyond_the_axis_have_no_tooltip():
+    limit = Line("limit", [0, 10], [5, 5], shows_values=False)
+    marks = limit, Line("a", [-1, 4, 11], [1, 2, 3]), Points("b", [-1, 6, 11], [1, 2, 3])
+    assert tooltips(chart(*marks)) == [["4 s", "a: 2"], ["6 s", "b: 2"]]

@@ -271,7 +271,7 @@ def test_all_text_for_plotly_is_escaped() -> None:
 
 
 def test_long_names_are_truncated_before_escaping() -> None:
-    assert label("<" * 50) == "&lt;" * 39 + "…"
+    assert label("<" * 50) == "&lt;" * 26 + "…" + "&lt;" * 13
     assert label("a & b") == "a &amp; b"
 
 
