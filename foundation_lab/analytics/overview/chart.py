@@ -30,7 +30,7 @@ if TYPE_CHECKING:
 MOST_ROWS: Final = 16
 """More rows of panels would take over two screens, so the most numerous kinds become heat maps."""
 
-_BASELINE: Final = palette.translucent(palette.GREY, 0.7)
+_BASELINE: Final = palette.translucent(palette.GREY, 0.8)  # a contrast of 3 : 1 in a dark theme
 _OF_SEVERAL_RUNS: Final = (_BASELINE, *palette.SERIES_COLOURS)
 
 _TAIL: Final = "p99"
