@@ -70,9 +70,8 @@ def test_runs_without_a_common_time_axis_have_no_overview():
 def test_a_sweep_opens_with_its_objective_plot(tmp_path):
     options = {"seeds": 2, "until": 9, "workers": 0, "progress": False}
     results = lab.sweep(kiosk, {"seconds": [0.1, 0.5]}, at_most={"web.p99": 0.3}, **options)
-    title = lab.plot(results.objective_table()).layout.title.text
     first = page_of(results, tmp_path / "sweep.html").select_one(".plot")
-    assert title.replace("\xa0", " ")[:20] in first.text.replace("\xa0", " ")
+    assert first.select_one(".title").text == results.objective_table()._chart().title
 
 
 def test_a_comparison_needs_no_distinct_names():
