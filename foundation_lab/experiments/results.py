@@ -594,7 +594,8 @@ class Results(Result):
             x: Parameter for the x-axis. Defaults to the first numeric one. Each combination of the
                 other parameters is drawn as a separate line.
             confidence: Confidence level. See `summary`.
-            title: Chart title. The default describes the largest change.
+            title: Chart title. The default describes the largest change, and moves to the
+                subtitle if you set your own.
             labels: Axis titles by parameter or metric, such as ``{"n": "members"}``. Units are
                 added automatically for fractions, latencies, times and names such as ``pause_ms``.
             log_x: Whether to use a logarithmic x-axis. By default, it is used if the values span a
@@ -608,8 +609,9 @@ class Results(Result):
         """
         from foundation_lab.charts.plotly.figure import figure_of  # noqa: PLC0415  (plotly is heavy)
 
-        options = {"x": x, "title": title, "labels": labels, "log_x": log_x, "log_y": log_y}
-        return figure_of(self._chart(*metrics, confidence=confidence, limits=limits, **options))
+        options = {"x": x, "labels": labels, "log_x": log_x, "log_y": log_y}
+        chart = self._chart(*metrics, confidence=confidence, limits=limits, **options)
+        return figure_of(chart.retitled(title))
 
     def view(
         self,

@@ -59,7 +59,7 @@ def chart_of(results: Results, names: Sequence[str], options: Options) -> Chart:
             raise UnknownName.among("parameter or metric of the plot", name, known)
 
     chart = chart_of_columns(results, columns, options, draws_all=bool(names or results.chosen))
-    if chart.marks and not (options.title or results.shortfall):
+    if chart.marks and not results.shortfall:
         return replace(chart, finding=as_title(main_finding(results, columns)))
     return chart
 
@@ -78,7 +78,7 @@ def chart_of_columns(
     most = COLUMNS if is_forest else _MOST_CURVE_PANELS
     shown = list(columns) if draws_all else _most_telling(columns)[:most]
     metrics = [column.metric for column in shown]
-    title = options.title or named(results, subject_of(metrics, parameters_of(results.runs)))
+    title = named(results, subject_of(metrics, parameters_of(results.runs)))
     if results.shortfall:
         title = f"Only {completed_runs(results)} · {title}"
     if not shown:

@@ -57,7 +57,6 @@ class Options:
 
     x: str | None = None
     confidence: float = 0.95
-    title: str | None = None
     labels: Mapping[str, str] | None = None
     log_x: bool | None = None
     log_y: bool | None = None

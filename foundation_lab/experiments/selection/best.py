@@ -106,7 +106,7 @@ class Best(Result):
         """
         from foundation_lab.charts.plotly.figure import figure_of  # noqa: PLC0415  (plotly is heavy)
 
-        return figure_of(self._chart(title=title, labels=labels))
+        return figure_of(self._chart(labels=labels).retitled(title))
 
     @cached_property
     def _card(self) -> Card:

@@ -28,16 +28,14 @@ _STYLES: Final[dict[str | None, Style]] = {
 }
 
 
-def chart_of(
-    ranking: Ranking, card: Card, title: str | None = None, labels: Mapping[str, str] | None = None
-) -> Chart:
+def chart_of(ranking: Ranking, card: Card, labels: Mapping[str, str] | None = None) -> Chart:
     """Return the chart of `Best.plot`."""
     results = ranking.results
     places = list(ranking.rows)[:MOST_LABELLED_ROWS]
     chart = forest_chart(
         replace(results, runs=[results.runs[place] for place in places]),
         [Column(ranking.metric, list(map(ranking.verdict, places)), _STYLES)],
-        title or named(results, f"settings ranked by {ranking.metric.title}"),
+        named(results, f"settings ranked by {ranking.metric.title}"),
         Options(confidence=ranking.confidence, labels=labels),
     )
     notes = [*map(plain, statements_of(card.findings)), *chart.notes]
@@ -45,6 +43,4 @@ def chart_of(
     if len(places) < len(results.runs):
         notes.append(f"the first {len(places)} of {len(results.runs):,} settings")
     finding = as_title(card.headline.removesuffix("."))
-    if title:
-        return replace(chart, notes=(finding, *notes))
     return replace(chart, finding=finding, notes=tuple(notes))

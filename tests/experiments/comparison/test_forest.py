@@ -81,7 +81,7 @@ def test_named_metrics_all_get_a_panel_and_the_panels_do_not_overlap():
     outcomes = [[measured(a=n, b=n, c=n, d=n)] for n in (1, 2)]
     results = results_of([{"on": True}, {"on": False}], outcomes)
     assert drawn(results).notes[-1] == "also different: d"
-    chart = drawn(results, *"dcba", title="Mine", labels={"d": "delay", "on": "cache"})
+    chart = drawn(results, *"dcba", labels={"d": "delay", "on": "cache"}).retitled("Mine")
     first, second, third, fourth = chart.panels
     assert (chart.title, chart.finding, first.heading) == ("Mine", "", "delay")
     assert first.y.tick_labels == ["cache=true", "cache=false"]

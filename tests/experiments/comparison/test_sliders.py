@@ -166,7 +166,7 @@ def test_sliders_follow_the_keyboard_in_a_page_and_stay_apart_in_a_notebook(tmp_
             each.on("pageerror", lambda error: problems.append(error.message))
 
         page.set_content(view.save(tmp_path / "view.html").read_text(encoding="utf-8"))
-        page.get_by_label("slots").press("Tab")
+        page.get_by_role("slider", name="slots").press("Tab")
         page.keyboard.press("ArrowRight")
         assert page.locator(".sliders b").all_inner_texts() == ["1", "80"]
         expected = [
@@ -178,7 +178,7 @@ def test_sliders_follow_the_keyboard_in_a_page_and_stay_apart_in_a_notebook(tmp_
             assert page.evaluate(FLAWS) == []
 
         notebook.set_content("".join(each._repr_html_() for each in (other, view, other)))
-        notebook.get_by_label("kind").last.press("End")
+        notebook.get_by_role("slider", name="kind").last.press("End")
         chosen = notebook.locator(".sliders b").all_inner_texts()
         assert chosen == ["2", "plain", "1", "30", "2", MARKUP]
         assert notebook.locator(".setting:visible td.number").nth(-3).inner_text().startswith("26 ")
