@@ -162,7 +162,7 @@ def test_plot_shows_the_summary_and_keeps_text_as_text():
         seeds=3,
     )
     points, _, line = results.plot("mean", "success").data[:3]
-    assert (line.name, line.x, len(points.y)) == ("name=&lt;b&gt;", (1, 2), 6)
+    assert (line.name, tuple(line.x), len(points.y)) == ("name=&lt;b&gt;", (1, 2), 6)
     high = results.summary("mean")["high"][1]
     assert line.y[0] + line.error_y.array[0] == pytest.approx(1000 * high)
     assert results.plot(x="name").data[2].x == ("&lt;b&gt;", "c")

@@ -151,8 +151,10 @@ class Pen:
             kept = np.union1d(peaks, np.linspace(0, len(y) - 1, MAX_POINTS - len(peaks), dtype=int))
             if (note := "the dots are a sample") not in self._notes:
                 self._notes.append(note)
-        marker = Marker(3 if len(kept) > MAX_POINTS // 10 else 5)
-        dots = Points(line.name, x[kept], y[kept], translucent(line.colour, 0.6), **_tooltip(line))
+        marker, colour = Marker(5), line.colour
+        if len(kept) > MAX_POINTS // 10:  # overlapping dots then show their density
+            marker, colour = Marker(3), translucent(line.colour, 0.6)
+        dots = Points(line.name, x[kept], y[kept], colour, **_tooltip(line))
         if work is not None:  # only the dots that are drawn need a text
             return replace(dots, marker=marker, texts=tooltips_of(work[kept]))
         texts = [line.texts[place] for place in kept.tolist()] if line.texts else ()

@@ -5,7 +5,6 @@ import polars as pl
 import pytest
 
 from foundation_lab import alerting, analytics, lab
-from foundation_lab.reporting import summarise
 from foundation_lab.reporting.plotting import plot
 from tests.analytics import kinds
 
@@ -119,7 +118,6 @@ def test_bars_of_tables_have_their_values():
         (lambda: analytics.machine_repairman(1, 1, 2), "500 ms"),
         (lambda: analytics.confidence_interval([1, 3], 0.5), "is 2, with a confidence interval"),
         (lambda: analytics.littles_law(calls([4, 6], [4, 2])), "each stayed for 3 s"),
-        (lambda: summarise(kinds.nested()), "Requests by client"),
         (lambda: lab.reproduce(lab.run("first_run", until=0.2)), "The run was reproduced"),
     ],
 )

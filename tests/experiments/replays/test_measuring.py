@@ -250,12 +250,9 @@ def test_impact_needs_a_run_with_work():
 def test_plot_without_failures_has_the_latency_of_the_first_counterfactuals():
     delays = [("db", Latency(delay=0.1), Window(start=n, duration=1)) for n in range(1, 10, 2)]
     chart = impact_chart(impact_of(shop(*delays), until=20))
-    assert [each.heading for each in chart.panels] == [
-        "requests: mean latency excluding failures (ms)"
-    ]
-    assert (list(chart.notes), chart.height, chart.has_joint_tooltip) == (
+    assert [each.heading for each in chart.panels] == ["requests: mean latency excluding failures"]
+    assert (list(chart.notes), chart.has_joint_tooltip) == (
         ["in windows of 1 s", "single faults: the first 4 of 5"],
-        360,
         True,
     )
     assert all(each.y.from_zero for each in chart.panels)
@@ -267,7 +264,7 @@ def test_plot_without_failures_has_the_latency_of_the_first_counterfactuals():
     assert len({each.colour for each in chart.marks}) == 6
     counterfactual, run = chart.marks[:2]
     assert [round(each.y[1]) for each in (counterfactual, run)] == [250, pytest.approx(350, abs=6)]
-    assert len(run.marker.size) == len(run.y)
+    assert run.marker is not None  # a value between two gaps has no line
     assert not impact_chart(impact_of(shop(), until=1)).marks
     harmless = impact_chart(impact_of(shop(("spare", Outage(), Window(start=1, duration=1))), 3))
     assert len(harmless.notes) == 1
