@@ -71,7 +71,7 @@ def test_a_sweep_opens_with_its_objective_plot(tmp_path):
     options = {"seeds": 2, "until": 9, "workers": 0, "progress": False}
     results = lab.sweep(kiosk, {"seconds": [0.1, 0.5]}, at_most={"web.p99": 0.3}, **options)
     first = page_of(results, tmp_path / "sweep.html").select_one(".plot")
-    assert first.select_one(".title").text == results.objective_table()._chart().title
+    assert first.select_one(".title").text == "Objectives"
 
 
 def test_a_comparison_needs_no_distinct_names():
