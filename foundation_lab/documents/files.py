@@ -28,6 +28,11 @@ class Document(NamedTuple):
 
 def reserved_report(path: str | Path) -> AbstractContextManager[Output]:
     """Reserve the path of a report, so that a wrong one is refused before any work is done."""
+    return reserved(report_path(path), REPORT)
+
+
+def report_path(path: str | Path) -> Path:
+    """Return the path of a report, or raise an error if it cannot be that of a file."""
     try:
         target = expanded(path)
     except TypeError:
@@ -39,7 +44,7 @@ def reserved_report(path: str | Path) -> AbstractContextManager[Output]:
         raise IsADirectoryError(
             f"{target} is a folder. Specify a file, such as {target}/report.html."
         )
-    return reserved(target, REPORT)
+    return target
 
 
 def write(

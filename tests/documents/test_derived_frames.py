@@ -72,6 +72,16 @@ def test_value_that_occurs_with_two_units_needs_its_key():
     assert shown(mixed.tail(1).select("estimate")) == ["500 ms"]
 
 
+def test_mixed_units_are_not_shown_without_their_key():
+    rows = pl.DataFrame({"metric": ["success", "p50"], "estimate": [0.9, 0.5]})
+    mixed = with_units(rows, {"estimate": [SHARE, SECONDS]}, key="metric")
+    assert shown(mixed.select("estimate")) == ["0.9", "0.5"]
+    assert (
+        shown(mixed.with_columns(pl.col("metric").reverse()).select("estimate", "metric"))[0]
+        == "0.9"
+    )
+
+
 def test_large_result_is_freed_without_the_collector_of_cycles():
     gc.disable()
     try:

@@ -88,7 +88,7 @@ def test_every_command_with_an_address_has_a_test():
 def test_rule_fires_in_the_past_of_prometheus(line, metrics, run, tmp_path):
     (tmp_path / "rules.yaml").write_text(RULES)
     printed = run(line.replace(PROMETHEUS, metrics))
-    assert re.search(r"for=1m +ShopDown +1 " if "--vary" in line else "Alerts: 1 ", printed)
+    assert re.search(r"for=1m +ShopDown +1 " if "--vary" in line else r"Alerts: 1\b", printed)
 
 
 @pytest.mark.parametrize("line", commands_for(PROMETHEUS, "import"))
