@@ -6,21 +6,12 @@ from typer.testing import CliRunner
 
 from foundation_lab.cli import app
 from foundation_lab.cli.printing import terminal
-from foundation_lab.documents.card import Card
-from foundation_lab.reporting import summarise
+from foundation_lab.reporting.findings.evidence import Evidence
+from foundation_lab.reporting.run_report.request import Medium, Request
+from foundation_lab.reporting.run_report.sections import blocks_of
 from foundation_lab.telemetry import events as e
-from tests.reporting.pages import Page, render
+from tests.reporting.pages import Page, read_table, render
 from tests.reporting.worlds import play
-
-
-def first_row(page, table):
-    """Return the first row of a report's table by its headings."""
-    section = page.partition(f'<section id="{table}">')[2].partition("</section>")[0]
-    return dict(
-        zip(
-            *(re.findall(f"<{tag} ?[^>]*>([^<]+)<", section) for tag in ("th ", "td")), strict=False
-        )
-    )
 
 
 def test_cancelled_requests_and_times_are_the_same_in_both():
@@ -28,16 +19,18 @@ def test_cancelled_requests_and_times_are_the_same_in_both():
     script = [(1.0, e.request.Finished("web", outcome, None, 0.1)) for outcome in outcomes]
     script.append((75.0, e.fault.Injected("db", "f1", "outage", {})))
     recording = play(script, until=90.0)
-    text = terminal.render(Card(""), recording, summarise(recording)).plain
+    text = terminal.render(
+        recording, blocks_of(Request(Evidence(recording), Medium.TERMINAL))
+    ).plain
     lines = [re.split(r"\s{2,}", line) for line in text.splitlines()]
 
     page = render(recording)
-    shown = first_row(page, "clients")
+    shown = read_table(page, "clients")[0]
     for name, count in (("ok", "4"), ("error", "2"), ("cancelled", "3")):
         assert shown[name] == count
     assert ["web", "9", "55.6 %"] in [line[:3] for line in lines]
     fault = next(line for line in lines if "db outage" in line)
-    assert fault[3] == first_row(page, "faults")["from"] == "75 s"
+    assert fault[3] == read_table(page, "faults")[0]["from"] == "75 s"
 
 
 def test_import_prints_the_period_and_the_answer_of_its_report(tmp_path):

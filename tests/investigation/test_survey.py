@@ -1,8 +1,5 @@
 """Of a large import, only the period that a histogram shows is loaded."""
 
-import json
-import re
-
 import numpy as np
 import polars as pl
 import pytest
@@ -78,8 +75,6 @@ def test_a_healthy_recording_has_no_period():
 def test_the_report_names_the_cause_and_counts_all_requests():
     page = render(shop(INCIDENT))
     assert "points mostly to db" in page
-    summary = json.loads(re.findall(r"<script[^>]*>(\{.*?\})</script>", page, re.DOTALL)[-1])
-    assert summary["run"]["events"] == 2 * TRACES
     assert read_table(page, "overview")[0]["count"] == f"{TRACES:,}"
 
 

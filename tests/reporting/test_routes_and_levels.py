@@ -44,7 +44,7 @@ def test_client_errors_that_count_as_ok_are_not_errors(tmp_path):
     statuses = [500 if 200 <= n < 260 and n % 2 else 404 for n in range(400)]
     recording = log(tmp_path, [("/", status, 0.1) for status in statuses])
     assert [each.count for each in summarise(recording).failures.groups] == [30]
-    line = re.search(r"<dt>Errors</dt><dd>(.*?)</dd>", render(recording))[1]
+    line = re.search(r">Errors</h3><p>(.*?)</p>", render(recording))[1]
     assert "500" in line
     assert "404" not in line
 

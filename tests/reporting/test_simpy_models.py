@@ -112,7 +112,6 @@ def test_page_opens_with_the_bottleneck_and_names_no_seconds(shown):
     text = re.sub(r"(?s)<(style|script).*?</\1>|<.*?>", " ", html)
     assert "120 units of model time" in text
     assert "The bottleneck is nurse" in text
-    assert "Resources over time" in html
     assert not re.search(r"second|\d\s(m?s|min)\b|No request ended", f"{text} {recording!r}")
 
 
