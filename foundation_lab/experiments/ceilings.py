@@ -20,7 +20,7 @@ import polars as pl
 
 from foundation_lab.recording.aggregates.aggregates import Aggregates
 from foundation_lab.telemetry.events import request, timeout
-from foundation_lab.units.instants import equal
+from foundation_lab.units.instants import equal, reached
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -42,7 +42,7 @@ def ceilings_in(run: Recording | Aggregates, clients: Sequence[Client]) -> dict[
     for client in (each for each in clients if each.name in requests):
         longest = requests[client.name]
         covering = [limits[name] for name in limits if equal(finished.get(name, -1), longest)]
-        if client.timeout and longest > (client.latency.max or 0):
+        if client.timeout and longest > _slowest_success(run, client.name):
             ceilings[client.name] = longest
         elif covering:
             ceilings[client.name] = min(covering)
@@ -62,8 +62,19 @@ def ceiling_of(outcomes: Sequence[Outcome], stream: str) -> float:
             name = client.name
             by_client[name] = max(by_client.get(name, 0), run.ceilings.get(name, 0))
             slowest[name] = max(slowest.get(name, 0), client.latency.max or 0)
-    holds = all(0 < ceiling >= slowest[name] for name, ceiling in by_client.items())
+    holds = all(
+        ceiling and reached(slowest[name], now=ceiling) for name, ceiling in by_client.items()
+    )
     return max(by_client.values()) if by_client and holds else math.inf
+
+
+def _slowest_success(run: Recording | Aggregates, client: str) -> float:
+    """Return the longest success of the whole run. A `Client` lacks those of the warm-up."""
+    if isinstance(run, Aggregates):
+        return run.successful(client)[1].high
+    ended = run.frame(request.Finished, ["client", "outcome", "duration"])
+    durations = ended.filter(client=client, outcome="ok")["duration"].to_numpy()
+    return float(durations.max(initial=0))
 
 
 def _highest(

@@ -1,8 +1,12 @@
 """The interval of a latency stays below the timeout that no success can exceed."""
 
+import math
+from functools import partial
+
 import pytest
 
 from foundation_lab import Backend, Simulation, Timeout, Workload, exponential, lab, poisson
+from foundation_lab.experiments.ceilings import ceiling_of
 from foundation_lab.experiments.results import Results
 
 
@@ -17,7 +21,7 @@ def busy(seed, limit=0.8, how="policy", keep="events"):
             yield from db.request()
 
     def before_the_work():
-        yield from timeout.call(lambda: sim.timeout(0.001))
+        yield from timeout.call(lambda: sim.timeout(0.004 * sim.stream("lookup").random()))
         yield from db.request()
 
     calls = {
@@ -61,7 +65,35 @@ def test_other_latencies_have_the_same_ceiling(metric):
 
 
 def test_timeout_on_a_part_of_the_request_is_no_ceiling():
-    assert high(swept(how="elsewhere", limit=5)) == high(swept(how="elsewhere", limit=0.5)) > 1
+    assert high(swept(how="elsewhere", limit=5)) == high(swept(how="elsewhere", limit=1)) > 1
+
+
+@pytest.mark.parametrize("keep", ["events", "aggregates"])
+def test_timeouts_that_are_quicker_than_successes_are_no_ceiling(keep):
+    (run,) = swept(seeds=1, how="elsewhere", limit=0.003, keep=keep).runs[0].finished
+    assert run.total.timeout
+    assert ceiling_of([run], "web") == math.inf
+
+
+def test_a_slower_success_in_another_run_refutes_the_ceiling():
+    limited, free = (swept(how=how).runs[0].finished for how in ("policy", "none"))
+    assert ceiling_of(limited, "web") == pytest.approx(0.8)
+    assert ceiling_of([*limited, *free], "web") == math.inf
+
+
+@pytest.mark.parametrize(("second", "expected"), [(2, 2), (None, math.inf)])
+def test_all_requests_have_the_highest_ceiling_of_their_clients(second, expected):
+    def two_clients(seed):
+        sim = Simulation(seed)
+        for name, limit in (("web", 1), ("batch", second)):
+            call = Backend(sim, f"{name}_db", service_time=exponential(0.01)).request
+            if limit:
+                call = partial(Timeout(sim, f"{name}_limit", limit).call, call)
+            Workload(sim, name, poisson(5), call)
+        return sim
+
+    runs = lab.sweep(two_clients, seeds=2, until=5, workers=0, progress=False).runs[0].finished
+    assert [ceiling_of(runs, stream) for stream in ("web", "")] == [1, expected]
 
 
 def test_percentiles_and_saved_results_have_the_ceiling(tmp_path):
