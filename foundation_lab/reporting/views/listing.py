@@ -17,7 +17,7 @@ import polars as pl
 from foundation_lab.analytics.traces.legs import rows_of
 from foundation_lab.analytics.traces.requests import Example
 from foundation_lab.analytics.traces.waterfall import TimeAxis, chart_of
-from foundation_lab.charts.drawing.scales import Scale
+from foundation_lab.charts.drawing.scales import multiples
 from foundation_lab.charts.drawing.texts import shortened
 from foundation_lab.charts.page.graphic import output_bytes
 from foundation_lab.charts.svg.elements import safe
@@ -25,12 +25,12 @@ from foundation_lab.charts.svg.page import picture
 from foundation_lab.recording.texts.redaction import shown_errors
 from foundation_lab.reporting.views.examples import SHOWN, starts_of, windows_of
 from foundation_lab.telemetry.event import event_text
-from foundation_lab.units.formatting import duration_text
+from foundation_lab.units.formatting import duration_text, nice_width
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
 
-    from foundation_lab.charts.drawing.scales import Numbers
+    from foundation_lab.charts.drawing.scales import Numbers, multiples
     from foundation_lab.recording.recording import Recording
 
 _MOST_CALLS: Final = 1_000
@@ -231,9 +231,10 @@ def _waterfall(recording: Recording, example: Example) -> _Waterfall:
 def _labels(axis: TimeAxis) -> tuple[int | str, ...]:
     if axis.length <= 0:
         return (10_000,)
-    scale = Scale.between(0, axis.length / axis.unit)
-    _, *ticks = scale.ticks(_AXIS_STEPS, lambda number: axis.text(number * axis.unit))
-    return (round(10_000 * ticks[0].share), "0", *(tick.text for tick in ticks))
+    length = axis.length / axis.unit
+    step = nice_width(length, _AXIS_STEPS)
+    _, *ticks = multiples(0, length, step)
+    return (round(10_000 * step / length), "0", *(axis.text(tick * axis.unit) for tick in ticks))
 
 
 class _Texts:
