@@ -11,6 +11,7 @@ from foundation_lab._interface.suggestions import refuse_unknown_keywords
 from foundation_lab.analytics.analyses.api import percentiles
 from foundation_lab.analytics.arguments import group_columns
 from foundation_lab.analytics.display import About, about_of
+from foundation_lab.analytics.explore.plot import analysis_chart
 from foundation_lab.analytics.frames import (
     Timed,
     as_polars,
@@ -20,7 +21,6 @@ from foundation_lab.analytics.named_series.table import holds_series, time_serie
 from foundation_lab.analytics.named_series.windows import round_window
 from foundation_lab.analytics.objectives.frame import table_behind
 from foundation_lab.analytics.plots import streams as stream_plots
-from foundation_lab.analytics.plots.analyses import analysis_chart
 from foundation_lab.analytics.plots.frames import frame_chart
 from foundation_lab.analytics.plots.objectives import objective_chart
 from foundation_lab.analytics.runs import require_runs, stacked

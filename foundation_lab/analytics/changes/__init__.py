@@ -10,6 +10,7 @@ Comparisons of simulations use:
 - `skipped_steps`, `skip_rule`: tell journeys that leave out a step from those that became faster.
 - `objectives`, `violations`: the verdicts on both sides, and those that changed.
 - `wording`, `panels`: the headline, table and caveats, and the data of the plot.
+- `plot`: draws the panels.
 - `display`: arranges them for a notebook and for a report.
 
 Single runs also have:

@@ -13,4 +13,5 @@ seed, so sweeps need no separate code path. Start with `dispatch`.
 - `survey`: describes all runs, and assembles a result.
 - `wording`: the phrases, footers and caveats that several analyses use.
 - `result`: the `Analysis` class.
+- `plot`, `plot_curves`: its plots, by row and over time.
 """

@@ -88,7 +88,7 @@ class Analysis(Result):
         return self._plot.title
 
     def _chart(self, series: str | Sequence[str] = (), column: str | None = None) -> Chart:
-        from foundation_lab.analytics.plots.analyses import analysis_chart  # noqa: PLC0415
+        from foundation_lab.analytics.explore.plot import analysis_chart  # noqa: PLC0415
 
         names = [series] if isinstance(series, str) else list(series or ())
         return analysis_chart(self, names if column is None else [*names, column])

@@ -22,7 +22,7 @@ from foundation_lab.documents.table import Column, Table
 from foundation_lab.measures.open_figures import bound_columns, without_open
 from foundation_lab.prose import sentence
 from foundation_lab.recording.work.kinds import DURATIONS
-from foundation_lab.units.values import COUNT, TEXT, TIME, Formatter
+from foundation_lab.units.values import COUNT, NUMBER, TEXT, TIME, Formatter
 
 if TYPE_CHECKING:
     from foundation_lab.analytics.explore.query import Query, Scope
@@ -203,6 +203,8 @@ class Survey(Generic[Summary]):
         scope = self.variants[0].scope
         if any(variant.scope.backdrop != scope.backdrop for variant in self.variants):
             scope = replace(scope, backdrop=None)
+        units = {row.unit for row in rows}
+        shared = units.pop() if len(units) == 1 else NUMBER
         return PlotData(
             analysis,
             scope,
@@ -211,7 +213,7 @@ class Survey(Generic[Summary]):
             names=[", ".join(filter(None, [row.label.name, row.variant.name])) for row in rows],
             units=[row.unit for row in rows],
             quantity=_shared_quantity(rows),
-            columns=tuple(columns.items()),
+            columns=[(name, shared if own == ROW_UNIT else own) for name, own in columns.items()],
         )
 
     def _cautions_of_variants(self) -> Iterator[str]:

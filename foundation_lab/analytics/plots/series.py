@@ -8,14 +8,13 @@ from typing import TYPE_CHECKING, Final
 import numpy as np
 import polars as pl
 
-from foundation_lab.analytics.plots.analysis_curves import BANDS
 from foundation_lab.analytics.plots.columns import groups_of, sampled, time_of_frame, unit_of_column
 from foundation_lab.analytics.runs import RUN, AcrossSeeds
 from foundation_lab.charts.drawing.canvas import empty_chart
 from foundation_lab.charts.palette import SERIES_COLOURS
 from foundation_lab.charts.shapes import heat_map as shape
 from foundation_lab.charts.shapes.curves import Curve, Panel, Span
-from foundation_lab.charts.shapes.lines import lines
+from foundation_lab.charts.shapes.lines import BANDS, lines
 from foundation_lab.charts.shapes.scale import floats
 
 if TYPE_CHECKING:

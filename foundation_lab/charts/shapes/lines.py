@@ -28,6 +28,9 @@ if TYPE_CHECKING:
     from foundation_lab.charts.shapes.scale import Data
     from foundation_lab.charts.shapes.time import Time
 
+BANDS: Final = "lines are means across seeds, and bands their intervals"
+"""The note for curves with an `interval` over time."""
+
 MOST_PANELS: Final = 8
 """More panels do not fit on a screen."""
 

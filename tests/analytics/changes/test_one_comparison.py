@@ -8,7 +8,7 @@ import pytest
 
 import foundation_lab as fl
 from foundation_lab import lab
-from foundation_lab.analytics.plots import changes as change_plots
+from foundation_lab.analytics.changes import plot as change_plots
 from foundation_lab.measures.open_figures import nearest
 from foundation_lab.units.values import OpenFigure
 

@@ -8,10 +8,8 @@ from typing import TYPE_CHECKING, Final
 import numpy as np
 import polars as pl
 
-from foundation_lab.analytics.analyses.breakdown.stages import BANDS
-from foundation_lab.analytics.explore.survey import ROW_UNIT
+from foundation_lab.analytics.explore.plot_curves import curve_chart, window_chart
 from foundation_lab.analytics.explore.wording.phrases import column_label
-from foundation_lab.analytics.plots.analysis_curves import curve_chart, window_chart
 from foundation_lab.charts.drawing.canvas import empty_chart
 from foundation_lab.charts.palette import GREY, SERIES_COLOURS, ordered_colours, translucent
 from foundation_lab.charts.shapes.bars import Bars, Histogram, Panel, bars, histograms
@@ -19,7 +17,7 @@ from foundation_lab.charts.shapes.dots import Column, Dots, dots
 from foundation_lab.charts.shapes.scale import first
 from foundation_lab.errors import warn_without_failing
 from foundation_lab.measures.open_figures import AT_LEAST, GAPS
-from foundation_lab.units.values import NUMBER, SECONDS, TEXT
+from foundation_lab.units.values import SECONDS, TEXT
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -28,6 +26,9 @@ if TYPE_CHECKING:
     from foundation_lab.charts.drawing.chart import Chart
 
 _MOST_SERIES: Final = 12
+
+_JOURNEYS: Final = ("typical", "slowest")
+"""The columns of a breakdown that get a bar."""
 
 _STAGE_COLOURS: Final = [colour for colour in SERIES_COLOURS if colour != GREY]
 _OTHERS: Final = "other stages"
@@ -142,7 +143,7 @@ def _breakdown(frame: pl.DataFrame, data: PlotData) -> Chart:
     largest = stages.sort("share", descending=True, maintain_order=True)["stage"]
     colours = dict(zip(largest, _STAGE_COLOURS, strict=False))
     stage = pl.when(pl.col("stage").is_in(list(colours))).then("stage").otherwise(pl.lit(_OTHERS))
-    rows = rows.group_by("panel", stage, "phase", maintain_order=True).agg(pl.col(*BANDS).sum())
+    rows = rows.group_by("panel", stage, "phase", maintain_order=True).agg(pl.col(*_JOURNEYS).sum())
     panels = []
     for (heading,), own in rows.group_by("panel", maintain_order=True):
         parts = []
@@ -152,18 +153,16 @@ def _breakdown(frame: pl.DataFrame, data: PlotData) -> Chart:
             parts.append(Bars(f"{name} ({phase})", times, colour))
         panels.append(Panel("mean duration", SECONDS, parts, heading))
     in_model_time = data.scope.write.in_model_time
-    return bars(data.title, list(BANDS), panels, is_stacked=True, in_model_time=in_model_time)
+    return bars(data.title, list(_JOURNEYS), panels, is_stacked=True, in_model_time=in_model_time)
 
 
 def _columns(frame: pl.DataFrame, data: PlotData) -> Chart:
     """Draw a descriptive analysis that has no plot of its own, with a panel for each column."""
-    row_unit = data.units[0] if len(set(data.units)) == 1 else NUMBER
     units = {name: unit for name, unit in data.columns if unit != TEXT}
     if len(units) > 1:
         units.pop("count", None)
     panels = [
-        Panel(column_label(name), row_unit if unit == ROW_UNIT else unit, [Bars("", frame[name])])
-        for name, unit in units.items()
+        Panel(column_label(name), unit, [Bars("", frame[name])]) for name, unit in units.items()
     ]
     return bars(data.title, data.names, panels, in_model_time=data.scope.write.in_model_time)
 

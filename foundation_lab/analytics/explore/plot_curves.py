@@ -10,7 +10,7 @@ import numpy as np
 from foundation_lab.analytics.explore.wording.phrases import column_label
 from foundation_lab.charts import palette
 from foundation_lab.charts.shapes import curves as shapes
-from foundation_lab.charts.shapes.lines import MOST_PANELS, lines
+from foundation_lab.charts.shapes.lines import BANDS, MOST_PANELS, lines
 from foundation_lab.charts.shapes.time import time_of
 from foundation_lab.errors import UnknownName
 from foundation_lab.prose import plain
@@ -23,7 +23,6 @@ if TYPE_CHECKING:
     from foundation_lab.charts.drawing.chart import Chart
     from foundation_lab.charts.drawing.marks import Dash
 
-BANDS: Final = "lines are means across seeds, and bands their intervals"
 
 _MOST_FINDINGS: Final = 4
 

@@ -15,14 +15,13 @@ from foundation_lab.analytics.changes.changed_metrics import METRIC_OF_MEASURE, 
 from foundation_lab.analytics.changes.populations import NAMES
 from foundation_lab.analytics.changes.redaction import for_pages
 from foundation_lab.analytics.changes.wording import panel_title, unit_of
-from foundation_lab.analytics.plots.analysis_curves import BANDS
 from foundation_lab.charts.drawing.canvas import empty_chart
 from foundation_lab.charts.drawing.chart import Axis
 from foundation_lab.charts.drawing.incidents import faults_of
 from foundation_lab.charts.drawing.timeline import TimeColumn
 from foundation_lab.charts.palette import BLACK, BLUE, GREY, RED
 from foundation_lab.charts.shapes.curves import Curve, Panel, Span
-from foundation_lab.charts.shapes.lines import lines
+from foundation_lab.charts.shapes.lines import BANDS, lines
 from foundation_lab.prose import plain
 from foundation_lab.units.formatting import plural
 
