@@ -13,9 +13,9 @@ from decimal import Decimal
 from typing import TYPE_CHECKING, Any, Final
 
 from foundation_lab.documents import sheets, text as plain_text
+from foundation_lab.documents.author_markdown import html_of
 from foundation_lab.documents.blocks import Listing, Paragraph, Prose, Section, without_figures
-from foundation_lab.documents.sections.author_markdown import html_of
-from foundation_lab.documents.sections.foreign_html import visible_text
+from foundation_lab.documents.foreign_html import visible_text
 from foundation_lab.documents.sheets import cut_to
 from foundation_lab.documents.table import Table
 from foundation_lab.errors import MissingExtra, warn, warn_without_failing

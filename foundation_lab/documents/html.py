@@ -111,7 +111,7 @@ class _Writer:
                 lines = "\n".join(map(escaped, text.split("\n")))
                 return lines and f"<pre>{lines}</pre>"
             case Prose():
-                from foundation_lab.documents.sections.author_markdown import html_of
+                from foundation_lab.documents.author_markdown import html_of
 
                 return f'<div class="part">{html_of(block)}</div>'
             case Figure():

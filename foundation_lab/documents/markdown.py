@@ -11,6 +11,7 @@ from itertools import groupby
 from operator import itemgetter
 from typing import TYPE_CHECKING, Final
 
+from foundation_lab.documents.author_markdown import embeddable
 from foundation_lab.documents.blocks import (
     Listing,
     Paragraph,
@@ -20,7 +21,6 @@ from foundation_lab.documents.blocks import (
     without_figures,
 )
 from foundation_lab.documents.cells import Code, Strong
-from foundation_lab.documents.sections.author_markdown import embeddable
 from foundation_lab.documents.table import Table
 from foundation_lab.documents.text import labelled
 from foundation_lab.prose import CODE, sentences

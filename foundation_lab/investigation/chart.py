@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 import polars as pl
 
-from foundation_lab.analytics.frames import require_result
 from foundation_lab.charts.drawing.canvas import Canvas
 from foundation_lab.charts.drawing.chart import Axis, Chart, Margins
 from foundation_lab.charts.drawing.labels import row_labels
@@ -24,7 +23,9 @@ from foundation_lab.charts.palette import (
     translucent,
 )
 from foundation_lab.charts.shapes.scale import Scale
-from foundation_lab.investigation.result import Investigation
+
+if TYPE_CHECKING:
+    from foundation_lab.investigation.result import Investigation
 from foundation_lab.recording.dates import dates
 from foundation_lab.units.formatting import duration_text, share_text
 from foundation_lab.units.values import SECONDS
@@ -58,7 +59,6 @@ _ROOM_FOR_LABELS: Final = 1.45
 
 def investigation(found: Investigation) -> Chart:
     """Return the chart that `reporting.charts.investigation` describes."""
-    require_result("found", found, Investigation, "lab.investigate")
     requests = found.requests
     is_in_traces = found.clues.filter(source="traces", service=found.service or "").height > 0
     if found.start is not None and not is_in_traces and found.clues["source"].ne("traces").any():

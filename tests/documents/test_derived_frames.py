@@ -82,6 +82,17 @@ def test_mixed_units_are_not_shown_without_their_key():
     )
 
 
+def test_one_new_value_or_one_ambiguous_key_takes_the_unit_from_a_column():
+    rows = pl.DataFrame({"metric": ["success", "p50"], "estimate": [0.5, 0.5]})
+    mixed = with_units(rows, {"estimate": [SHARE, SECONDS]}, key="metric")
+    changed = mixed.with_columns(estimate=pl.Series([0.5, 0.7]))
+    alike = with_units(
+        rows.with_columns(metric=pl.lit("x")), {"estimate": [SHARE, SECONDS]}, "metric"
+    )
+    assert shown(changed)[1::2] == ["0.5", "0.7"]
+    assert shown(alike)[1::2] == ["0.5", "0.5"]
+
+
 def test_large_result_is_freed_without_the_collector_of_cycles():
     gc.disable()
     try:

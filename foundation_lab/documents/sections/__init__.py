@@ -1,6 +1,6 @@
 """Converts the `sections` of a report to blocks. Start with `reading`.
 
-- `author_markdown`: reads an author's text, in which HTML is only text.
+- `objects`: the blocks for a result, a dataframe or a figure.
 - `pandas_tables`: which rows, columns and labels of a pandas table are shown.
-- `foreign_html`, `plotly_figures`: make the output of other libraries safe to embed.
+- `plotly_figures`: which of plotly's figures a report can show.
 """

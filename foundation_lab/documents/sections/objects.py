@@ -16,8 +16,7 @@ import polars as pl
 from foundation_lab.charts.page.graphic import PLOTLY, Graphic, in_script
 from foundation_lab.documents import frames
 from foundation_lab.documents.blocks import Figure, Listing, Markup, Paragraph, Prose, Section
-from foundation_lab.documents.result import Result
-from foundation_lab.documents.sections.foreign_html import inert, visible_text
+from foundation_lab.documents.foreign_html import inert, visible_text
 from foundation_lab.documents.sections.pandas_tables import (
     has_integer_labels,
     holds_markup,
@@ -51,7 +50,7 @@ _DOTS_PER_INCH: Final = 150
 
 def blocks_of(item: Any, scope: str) -> Sequence[Block]:  # noqa: PLR0911  (one for each kind)
     """Return an object as a notebook shows it. Its style sheets apply only within `scope`."""
-    if isinstance(item, Result):
+    if hasattr(type(item), "_as_section"):
         return [Section("", item._as_section())]
     if hasattr(type(item), "_blocks"):
         return [Section("", item._blocks())]

@@ -9,8 +9,8 @@ from dataclasses import dataclass, replace
 from itertools import pairwise
 from typing import TYPE_CHECKING, Any, Final
 
+from foundation_lab.documents.author_markdown import dedented, reader
 from foundation_lab.documents.blocks import Figure, Prose, Section, without_figures
-from foundation_lab.documents.sections.author_markdown import dedented, reader
 from foundation_lab.documents.sections.objects import blocks_of
 from foundation_lab.documents.sheets import cut_to
 from foundation_lab.documents.table import Table

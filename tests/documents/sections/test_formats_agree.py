@@ -8,7 +8,7 @@ import pytest
 from bs4 import BeautifulSoup
 
 from foundation_lab import analytics
-from foundation_lab.documents.sections.author_markdown import reader
+from foundation_lab.documents.author_markdown import reader
 from tests.documents.sections.formats import markdown_of, page_of, workbook_of
 from tests.lab.inputs import depot_sweep
 

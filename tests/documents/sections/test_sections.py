@@ -13,7 +13,7 @@ from IPython.display import HTML, SVG, Image, Markdown
 
 from foundation_lab import analytics, lab
 from foundation_lab.analytics.display import about_of, described
-from foundation_lab.documents.sections.foreign_html import inert
+from foundation_lab.documents.foreign_html import inert
 from foundation_lab.prose import Note
 from foundation_lab.reporting import charts, views, write_report
 from tests.documents.sections.formats import page_of

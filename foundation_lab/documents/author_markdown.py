@@ -9,7 +9,7 @@ import textwrap
 from itertools import groupby
 from typing import TYPE_CHECKING, Final
 
-from foundation_lab.documents.sections.foreign_html import inert
+from foundation_lab.documents.foreign_html import inert
 from foundation_lab.errors import warn
 
 if TYPE_CHECKING:
