@@ -7,8 +7,6 @@ from typing import TYPE_CHECKING
 
 import polars as pl
 
-from foundation_lab.alerting.assessment import Assessment
-from foundation_lab.analytics.frames import require_result
 from foundation_lab.charts.drawing.canvas import Canvas, empty_chart
 from foundation_lab.charts.drawing.chart import Axis, Chart
 from foundation_lab.charts.drawing.incidents import FAULT_FILL
@@ -37,6 +35,7 @@ from foundation_lab.recording.spans import ALERT_NAME
 from foundation_lab.units.formatting import first_few, share_text, unit_of
 
 if TYPE_CHECKING:
+    from foundation_lab.alerting.assessment import Assessment
     from foundation_lab.alerting.history import AlertHistory
 
 MOST_ALERTS = 2_000
@@ -218,4 +217,5 @@ def _label_points(canvas: Canvas, points: pl.DataFrame, colours: dict[str, str],
 
 
 def _require_assessment(found: object) -> None:
-    require_result("found", found, Assessment, "alerting.assess")
+    if not hasattr(found, "by_rule"):  # the class imports this module
+        raise TypeError(f"found must be the result of alerting.assess, got {type(found).__name__}.")

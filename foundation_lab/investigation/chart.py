@@ -59,6 +59,8 @@ _ROOM_FOR_LABELS: Final = 1.45
 
 def investigation(found: Investigation) -> Chart:
     """Return the chart that `reporting.charts.investigation` describes."""
+    if not hasattr(found, "clues"):  # the class imports this module
+        raise TypeError(f"found must be the result of lab.investigate, got {type(found).__name__}.")
     requests = found.requests
     is_in_traces = found.clues.filter(source="traces", service=found.service or "").height > 0
     if found.start is not None and not is_in_traces and found.clues["source"].ne("traces").any():
