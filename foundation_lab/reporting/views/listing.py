@@ -15,7 +15,6 @@ import msgspec
 import polars as pl
 
 from foundation_lab.analytics.traces.legs import rows_of
-from foundation_lab.analytics.traces.requests import Example
 from foundation_lab.analytics.traces.waterfall import TimeAxis, chart_of
 from foundation_lab.charts.drawing.scales import multiples
 from foundation_lab.charts.drawing.texts import shortened
@@ -30,7 +29,8 @@ from foundation_lab.units.formatting import duration_text, nice_width
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
 
-    from foundation_lab.charts.drawing.scales import Numbers, multiples
+    from foundation_lab.analytics.traces.requests import Example
+    from foundation_lab.charts.drawing.scales import Numbers
     from foundation_lab.recording.recording import Recording
 
 _MOST_CALLS: Final = 1_000
