@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     import polars as pl
 
     from foundation_lab.charts.drawing.chart import Chart
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
     from foundation_lab.units.clock import Moment
 
 GRACE: Final = 300.0
@@ -53,7 +53,7 @@ class Incident(NamedTuple):
     name: str = ""
 
 
-def known_faults(recording: Recording | str | Path, gap: float = GRACE) -> list[Incident]:
+def known_faults(recording: Events | str | Path, gap: float = GRACE) -> list[Incident]:
     """Return the faults that were injected during a run as incidents.
 
     Faults that overlap, or follow each other within `gap` seconds, are one incident.

@@ -28,10 +28,10 @@ from foundation_lab.alerting.promql import PROMETHEUS, checked_version
 from foundation_lab.alerting.sources import Queryable, SeriesOfImport, series_and_end
 from foundation_lab.errors import UnknownName, warn
 from foundation_lab.output.reservation import expanded
+from foundation_lab.recording.events import Events
 from foundation_lab.recording.inputs import opened
 from foundation_lab.recording.missing_data import gaps_in
 from foundation_lab.recording.overview import sample_text
-from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.time_arguments import reads_times, seconds_for
 from foundation_lab.telemetry.events.alert import Acknowledged
 from foundation_lab.telemetry.metrics.expression import as_expression, walk
@@ -65,7 +65,7 @@ _MILLISECOND: Final = 0.001
 @explains_keywords
 @reads_times
 def backtest(
-    recording: Recording | str | Path,
+    recording: Events | str | Path,
     rules: Sequence[ThresholdRule | PatternRule | AlertRule | RecordingRule | RuleGroup],
     *,
     routes: Sequence[Route] = (),
@@ -239,7 +239,7 @@ def backtest_series(
     """
     from foundation_lab.alerting.on_series.evaluator import SeriesEvaluator  # noqa: PLC0415  (numpy)
 
-    if isinstance(source, Recording | str | Path):
+    if isinstance(source, Events | str | Path):
         raise TypeError(
             f"Expected time series, got {type(source).__name__}. For a recording or its path, "
             "call alerting.backtest(recording, rules)."
@@ -295,7 +295,7 @@ def _history(
 
 
 def _changes(
-    recording: Recording, rules: Sequence[Any], start: float, every: float, prometheus: int
+    recording: Events, rules: Sequence[Any], start: float, every: float, prometheus: int
 ) -> tuple[deque[Transition], tuple[str, ...]]:
     """Return the changes of the alerts over series, and what kept rules from a result."""
     groups = series_rules(rules, every)
@@ -351,7 +351,7 @@ def _evaluated(
 
 
 def _outside_metrics(
-    recording: Recording, metrics: SeriesSource, rules: Sequence[AlertRule], found: list[Transition]
+    recording: Events, metrics: SeriesSource, rules: Sequence[AlertRule], found: list[Transition]
 ) -> tuple[str, ...]:
     """Return a note on alerts from times that imported logs cover, but imported metrics do not."""
     from foundation_lab.recording.schema import SAMPLE  # noqa: PLC0415  (slow to import)
@@ -378,7 +378,7 @@ def _outside_metrics(
 
 
 def _outside_downloads(
-    recording: Recording, rules: Sequence[AlertRule], found: list[Transition], every: float
+    recording: Events, rules: Sequence[AlertRule], found: list[Transition], every: float
 ) -> tuple[str, ...]:
     """Return notes on alerts from times that other files cover, but the rule's metric does not.
 
@@ -434,7 +434,7 @@ def _changed(pager: Pager, changes: deque[Transition], before: float) -> list[St
     return steps
 
 
-def _acknowledged(recording: Recording, first: int) -> deque[tuple[int, float, str]]:
+def _acknowledged(recording: Events, first: int) -> deque[tuple[int, float, str]]:
     """Return the sequence number, time and id of each alert that was acknowledged."""
     name = Acknowledged.event_name
     if name not in recording.counts:

@@ -17,10 +17,10 @@ from foundation_lab.telemetry.metrics.expression import as_expression, walk
 from foundation_lab.telemetry.metrics.selector import Selector
 
 if TYPE_CHECKING:
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
 
 
-def note_on_consumers(recording: Recording, rules: Sequence[Any]) -> tuple[str, ...]:
+def note_on_consumers(recording: Events, rules: Sequence[Any]) -> tuple[str, ...]:
     """Return the note, if rules read the requests of traces that also have consumers."""
     if not recording.facts.files or not _read_requests(rules):
         return ()

@@ -6,8 +6,8 @@ from typing import TYPE_CHECKING, TypeAlias
 
 from foundation_lab.alerting.notifying.recipients import unix_time
 from foundation_lab.alerting.on_series.rules import EVERY
+from foundation_lab.recording.events import Events
 from foundation_lab.recording.inputs import opened
-from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.time_arguments import seconds_for
 from foundation_lab.units.quantities import seconds
 
@@ -17,13 +17,13 @@ if TYPE_CHECKING:
 
     from foundation_lab.telemetry.metrics.series import Series, SeriesSource
 
-Queryable: TypeAlias = "Recording | str | Path | SeriesSource | Sequence[Series]"
+Queryable: TypeAlias = "Events | str | Path | SeriesSource | Sequence[Series]"
 
 
 class SeriesOfImport:
     """The metrics in imported files, and under all other names those derived from their events."""
 
-    def __init__(self, recording: Recording, of_events: SeriesSource) -> None:
+    def __init__(self, recording: Events, of_events: SeriesSource) -> None:
         from foundation_lab.recording.metrics.imported import ImportedSeries  # noqa: PLC0415  (rarely needed)
 
         self.imported = ImportedSeries(recording)
@@ -45,8 +45,8 @@ def series_and_end(
     Raises:
         TypeError: `until` is missing, and the source is not a recording.
     """
-    data: Recording | SeriesSource | Sequence[Series] = opened(source)
-    if isinstance(data, Recording):
+    data: Events | SeriesSource | Sequence[Series] = opened(source)
+    if isinstance(data, Events):
         until = data.facts.until if until is None else until
         samples = data.samples(seconds_for(data, EVERY))
         data = SeriesOfImport(data, samples) if data.facts.files else samples

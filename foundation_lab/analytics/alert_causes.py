@@ -14,10 +14,10 @@ if TYPE_CHECKING:
 
     import polars as pl
 
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
 
 
-def alert_causes(recording: Recording | str | Path) -> pl.DataFrame:
+def alert_causes(recording: Events | str | Path) -> pl.DataFrame:
     """Return the cause of each alert that fired, and the other alerts with the same cause.
 
     The search follows the chain of causing events from an alert back through the request that the
@@ -50,7 +50,7 @@ def alert_causes(recording: Recording | str | Path) -> pl.DataFrame:
 class _Origins:
     """Finds the origins of alerts in a recording."""
 
-    def __init__(self, recording: Recording) -> None:
+    def __init__(self, recording: Events) -> None:
         events = recording.events
         self._causes, self._names = events["cause"], events["event"]
         self._first = int(events["sequence"][0])

@@ -23,8 +23,8 @@ from foundation_lab.analytics.repeats import Found, Repeats
 from foundation_lab.errors import warn
 from foundation_lab.prose import Note, prefixed
 from foundation_lab.recording import dataframes
+from foundation_lab.recording.events import Events
 from foundation_lab.recording.overview import text_of_sample_rate
-from foundation_lab.recording.recording import Recording
 from foundation_lab.telemetry.real_threads import process_lock
 from foundation_lab.units.formatting import count_text, first_few
 
@@ -145,13 +145,13 @@ def require_runs(runs: Mapping[Any, Any]) -> None:
             f"The dict is empty. Pass a dict that maps names to runs, such as {example}."
         )
     for name, run in runs.items():
-        if not (isinstance(run, Recording) or dataframes.is_frame(run)):
+        if not (isinstance(run, Events) or dataframes.is_frame(run)):
             raise TypeError(
                 f"Dict entry {name!r} must be a recording or a dataframe, got "
                 f"{type(run).__name__}. Pass a polars or pandas DataFrame, or a dict of runs such "
                 f"as {example}."
             )
-        if not isinstance(run, Recording):
+        if not isinstance(run, Events):
             _require_no_run_column(name, dataframes.to_polars(run.head(0)).columns)
 
 

@@ -32,8 +32,8 @@ from foundation_lab.analytics.subjects import (
 from foundation_lab.analytics.unparsed_columns import cautions_on_columns
 from foundation_lab.errors import UnknownName
 from foundation_lab.recording import dataframes
+from foundation_lab.recording.events import Events
 from foundation_lab.recording.inputs import opens_paths
-from foundation_lab.recording.recording import Recording
 from foundation_lab.telemetry.call_parts import OUTCOMES
 from foundation_lab.units.instants import latest
 
@@ -128,13 +128,13 @@ def _selected(
     if "outcome" in only and only["outcome"] not in OUTCOMES:
         raise UnknownName.among("outcome", only["outcome"], OUTCOMES)
     source = resource_uses_instead(source, *columns)
-    if isinstance(source, Recording):
+    if isinstance(source, Events):
         if not only.keys() & {"client", "outcome"}:
             return source.between(only.get("start"), only.get("end"))
         work = unmixed(source, by)
         has_clients = isinstance(work, pl.DataFrame) and "client" in work.columns
         source = source.requests if "client" in only and not has_clients else work
-        source = source.requests if isinstance(source, Recording) else source
+        source = source.requests if isinstance(source, Events) else source
 
     rows = dataframes.to_polars(source)
     is_work = {"start", "outcome"} <= set(rows.columns) and time == "time"

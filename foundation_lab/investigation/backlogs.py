@@ -23,7 +23,7 @@ from foundation_lab.investigation.result import (
 from foundation_lab.investigation.timeline import INCIDENTS
 from foundation_lab.investigation.verdict import with_sole_cause
 from foundation_lab.recording.calls import imported_calls
-from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.events import Events
 from foundation_lab.recording.work.kinds import MESSAGES, work_named
 from foundation_lab.units.formatting import duration_text
 
@@ -61,8 +61,8 @@ class Backlog(NamedTuple):
 
 def with_backlogs(
     found: Investigation,
-    recording: Recording,
-    investigate: Callable[[Recording, Period | None], Investigation],
+    recording: Events,
+    investigate: Callable[[Events, Period | None], Investigation],
     asked: Period | None,
 ) -> Investigation:
     """Return a result with the backlogs among its incidents; requests that were harmed come first.
@@ -102,7 +102,7 @@ def with_backlogs(
 
 
 def _find_backlogs(
-    recording: Recording, investigate: Callable[[Recording, Period | None], Investigation]
+    recording: Events, investigate: Callable[[Events, Period | None], Investigation]
 ) -> Iterator[Backlog]:
     if not imported_calls(recording):
         return
@@ -196,7 +196,7 @@ def _describe_delay(service: str, late: pl.DataFrame, usual: pl.DataFrame) -> Ba
 
 
 def _describe_unhandled(
-    service: str, handled: pl.DataFrame, overdue: pl.DataFrame, recording: Recording
+    service: str, handled: pl.DataFrame, overdue: pl.DataFrame, recording: Events
 ) -> Backlog | None:
     """Return the backlog of a consumer's overdue messages, and say whether it still worked."""
     if overdue.is_empty():
@@ -248,7 +248,7 @@ def _as_incident(backlog: Backlog, weight: float) -> dict[str, object]:
     }
 
 
-def _lead_with(backlog: Backlog, judged: Investigation, recording: Recording) -> Investigation:
+def _lead_with(backlog: Backlog, judged: Investigation, recording: Events) -> Investigation:
     """Return the result for a backlog, given what the calls show in its period."""
     services = judged.services
     blames_callee = judged.evidence == "strong" and judged.service != backlog.service

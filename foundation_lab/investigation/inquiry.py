@@ -32,7 +32,7 @@ from foundation_lab.investigation.sources.metrics import Metrics
 from foundation_lab.investigation.sources.requests import Slices, find_rise_of_traffic
 from foundation_lab.investigation.traces import annotate_calls
 from foundation_lab.investigation.verdict import Verdict, reach_verdict
-from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.events import Events
 from foundation_lab.recording.schema import SAMPLE
 from foundation_lab.recording.traces.attributes import with_routes
 from foundation_lab.recording.traces.call_table import placed_calls, working_calls
@@ -54,7 +54,7 @@ class Inquiry:
         others: Those of the logs and the metrics that it has.
     """
 
-    def __init__(self, recording: Recording) -> None:
+    def __init__(self, recording: Events) -> None:
         self.recording, self.requests = recording, requests_of(recording.calls)
         self.weight = 1 / (recording.facts.sample_rate or 1)
         self.slices = Slices(recording, self.requests)

@@ -20,7 +20,7 @@ from foundation_lab.units.formatting import nice_width, number_text
 from foundation_lab.units.values import PER_SECOND
 
 if TYPE_CHECKING:
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
 
 _MOST_LISTED: Final = 3
 """The metrics that are described. The others are only counted."""
@@ -38,7 +38,7 @@ _DESCRIBED: Final = 0.5
 """The share of a series' range of levels from which a single step describes it."""
 
 
-def course_of_metrics(recording: Recording) -> str:
+def course_of_metrics(recording: Events) -> str:
     """Return a clause on the metrics whose level doubles or halves, the largest change first."""
     table = series_of(recording.frame(SAMPLE))
     span = table.window * table.rows["time"].n_unique()
@@ -77,7 +77,7 @@ def _levels(values: pl.DataFrame) -> pl.DataFrame:
     )
 
 
-def _course(recording: Recording, series: pl.DataFrame, low: float, high: float) -> str:
+def _course(recording: Events, series: pl.DataFrame, low: float, high: float) -> str:
     """Return the largest step of one series, or its range if it changes gradually."""
     measure, subject, unit = series.select("measure", "subject", "unit").row(0)
     name = f"the rate of {measure}" if unit == PER_SECOND else measure

@@ -17,7 +17,7 @@ from foundation_lab.investigation.attribution import Ranking
 from foundation_lab.investigation.clues import without_pod
 from foundation_lab.investigation.shapes import list_steps
 from foundation_lab.investigation.traces import annotate_calls
-from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.events import Events
 from foundation_lab.recording.traces.call_table import working_calls
 from foundation_lab.recording.traces.routes import without_ids
 from foundation_lab.telemetry.pattern import StoredName
@@ -31,7 +31,7 @@ _NUMBER: Final = re.compile(r"(?<=[A-Za-z])[-_]\d+$")
 class ReplicaSets:
     """The replica sets of a recording."""
 
-    def __init__(self, recording: Recording) -> None:
+    def __init__(self, recording: Events) -> None:
         self._recording = recording
         self._sets: dict[str | None, str] = {}
         if "foundation.replica.started" in recording.counts:

@@ -11,7 +11,7 @@ from foundation_lab.recording.schema import SAMPLE
 from foundation_lab.units.formatting import count_text, duration_text, share_text
 
 if TYPE_CHECKING:
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
 
 _REQUESTS, _FAILURES = "total_request_count", "total_failure_count"
 _LATENCIES: Final = {
@@ -45,7 +45,7 @@ class Totals(NamedTuple):
         return f"{counts}; response times: {times}" if times else counts
 
 
-def totals_of(recording: Recording) -> Totals | None:
+def totals_of(recording: Events) -> Totals | None:
     """Return the totals in the metrics of a recording, if they count requests and failures."""
     if SAMPLE not in recording.counts:
         return None

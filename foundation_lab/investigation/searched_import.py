@@ -20,7 +20,7 @@ from foundation_lab.investigation.result import Investigation, Requests
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
 
 _MORE_FAILURES = 0.01
 """A steady rise of latency does not explain a period whose share of failures is higher by this much
@@ -47,7 +47,7 @@ class SearchedImport:
         is_sampled: Whether it is so large that the search sees only a sample.
     """
 
-    def __init__(self, recording: Recording, requests: pl.DataFrame, *, is_sampled: bool) -> None:
+    def __init__(self, recording: Events, requests: pl.DataFrame, *, is_sampled: bool) -> None:
         self.recording = recording
         self.requests = requests
         self._is_sampled = is_sampled

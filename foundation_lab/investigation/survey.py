@@ -22,8 +22,8 @@ from foundation_lab.investigation.sources.logs import LOG, Logs
 from foundation_lab.investigation.sources.metrics import Metrics
 from foundation_lab.recording.calls import imported_calls
 from foundation_lab.recording.clock_outliers import clock_outliers_of
+from foundation_lab.recording.events import Events
 from foundation_lab.recording.excerpt import between, is_in_sample
-from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import SAMPLE
 from foundation_lab.recording.traces.routes import without_ids
 
@@ -45,7 +45,7 @@ _LEAST_BASELINE: Final = 10
 _REQUEST, _CALL = "foundation.request.finished", "call.finished"
 
 
-def is_large(recording: Recording) -> bool:
+def is_large(recording: Events) -> bool:
     """Return whether a recording has too many imported calls to analyse them at once."""
     return len(recording) > LARGE and imported_calls(recording) > LARGE
 
@@ -58,7 +58,7 @@ class Survey:
         weight: The number of requests that each one in the recording stands for.
     """
 
-    def __init__(self, recording: Recording) -> None:
+    def __init__(self, recording: Events) -> None:
         self._recording, self.weight = recording, 1 / (recording.facts.sample_rate or 1)
         outliers = clock_outliers_of(recording)
         self._begin, self._end = (outliers.start, outliers.end) if outliers else recording._extent
@@ -83,7 +83,7 @@ class Survey:
         """The periods of the incidents, the main one first."""
         return [each.period for each in rank_incidents(self.changes, self.table)]
 
-    def load_around(self, period: Period | None) -> Recording:
+    def load_around(self, period: Period | None) -> Events:
         """Return a period with a baseline, mostly before it; without a period, the whole time."""
         if period is None:
             return self._load(self._begin, self._end)
@@ -136,7 +136,7 @@ class Survey:
                 np.add.at(counts, parts.clip(0, _PARTS - 1).astype(int), series.counts)
         return counts
 
-    def _load(self, start: float, end: float) -> Recording:
+    def _load(self, start: float, end: float) -> Events:
         calls = self._calls[self._part_at(start) : self._part_at(end) + 1].sum()
         after_end = float(np.nextafter(end, np.inf))
         return between(self._recording, start, after_end, 1 / max(np.ceil(calls / LOADED), 1))

@@ -27,12 +27,12 @@ if TYPE_CHECKING:
 
     import polars as pl
 
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
     from foundation_lab.telemetry.pattern import EventName
 
 
 def observations(
-    recording: Recording, rules: Sequence[ThresholdRule | PatternRule]
+    recording: Events, rules: Sequence[ThresholdRule | PatternRule]
 ) -> Iterator[Observation]:
     """Return the events of a recording that pass the filter of at least one rule, in order.
 
@@ -51,7 +51,7 @@ def observations(
 
 
 def _rows(
-    recording: Recording, name: str, rules: Sequence[ThresholdRule | PatternRule]
+    recording: Events, name: str, rules: Sequence[ThresholdRule | PatternRule]
 ) -> Iterator[Observation]:
     frame = _table(recording, name, {field for rule in rules for field in _fields(rule)})
     fields = [column for column in frame.columns if column not in ("sequence", "time")]
@@ -62,7 +62,7 @@ def _rows(
         yield Observation(sequence, time, name, row)
 
 
-def _table(recording: Recording, name: str, fields: set[str]) -> pl.DataFrame:
+def _table(recording: Events, name: str, fields: set[str]) -> pl.DataFrame:
     import polars as pl  # noqa: PLC0415  (slow to import, and a running simulation has no need)
 
     table = recording.lazy_frame(StoredName(name))

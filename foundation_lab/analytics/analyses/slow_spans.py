@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
     from foundation_lab.analytics.explore.result import Analysis
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
     from foundation_lab.recording.work.declared.span_tree import SpanTree
 
 _MOST_LISTED: Final = 3
@@ -51,7 +51,7 @@ class Slowdown(NamedTuple):
     spans: int
 
 
-def has_inner_spans(run: Recording) -> bool:
+def has_inner_spans(run: Events) -> bool:
     """Return whether a recording is of an application whose spans wait for other spans."""
     tree = span_tree(run)
     if tree is None:
@@ -60,7 +60,7 @@ def has_inner_spans(run: Recording) -> bool:
     return not own.isdisjoint(tree.with_children)
 
 
-def slowdowns(run: Recording, anomalies: Analysis, trends: Analysis) -> list[Slowdown]:
+def slowdowns(run: Events, anomalies: Analysis, trends: Analysis) -> list[Slowdown]:
     """Return the slowdowns that delayed the outermost spans most. No inner span is repeated."""
     tree = span_tree(run)
     if tree is None:
@@ -68,12 +68,12 @@ def slowdowns(run: Recording, anomalies: Analysis, trends: Analysis) -> list[Slo
     return _merged(list(_traced(run, tree, _slow_periods(run, anomalies.frame, trends.frame))))
 
 
-def on_slowdowns(run: Recording, found: Sequence[Slowdown]) -> list[str]:
+def on_slowdowns(run: Events, found: Sequence[Slowdown]) -> list[str]:
     """Return a clause for each slowdown."""
     return [_clause(each, Formatter(run.clock)) for each in found]
 
 
-def on_largest_stages(run: Recording, breakdown: Analysis) -> Iterator[str]:
+def on_largest_stages(run: Events, breakdown: Analysis) -> Iterator[str]:
     """Yield a clause on where each of the slowest streams spends its time.
 
     A span's own time may be a wait for its children's pool, so the next stage is then added.
@@ -98,7 +98,7 @@ def _clause(slowdown: Slowdown, write: Formatter) -> str:
     return f"{outer} slowed down {change}; {inner} added {duration_text(slowdown.added)} of that"
 
 
-def _slow_periods(run: Recording, *frames: pl.DataFrame) -> Iterator[tuple[str, float, float]]:
+def _slow_periods(run: Events, *frames: pl.DataFrame) -> Iterator[tuple[str, float, float]]:
     """Yield each span with a period in which it degraded. Anomalies have the more exact times."""
     has_risen = (pl.col("outcome") == "found") & (pl.col("value") > pl.col("baseline"))
     anomalies, trends = (frame.filter(has_risen).head(_MOST_TRACED) for frame in frames)
@@ -111,7 +111,7 @@ def _slow_periods(run: Recording, *frames: pl.DataFrame) -> Iterator[tuple[str, 
 
 
 def _traced(
-    run: Recording, tree: SpanTree, periods: Iterator[tuple[str, float, float]]
+    run: Events, tree: SpanTree, periods: Iterator[tuple[str, float, float]]
 ) -> Iterator[Slowdown]:
     """Yield a slowdown for each slow period and each outermost span that it notably delayed."""
     times_of = cache(lambda name: self_times(tree, run.work(name)))

@@ -18,7 +18,7 @@ from foundation_lab.recording.sessions.table import sessions_of
 from foundation_lab.telemetry.events import coordination
 
 if TYPE_CHECKING:
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
 
 AGENT: Final = "agent"
 """The kind of the inserted rows."""
@@ -28,7 +28,7 @@ _MOST_AGENTS: Final = 8
 
 
 def with_agents_as_callers(
-    recording: Recording, calls: pl.DataFrame, most_agents: int = _MOST_AGENTS
+    recording: Events, calls: pl.DataFrame, most_agents: int = _MOST_AGENTS
 ) -> pl.DataFrame:
     """Return the calls, plus a row of the kind `AGENT` as the parent of each agent's calls.
 
@@ -72,9 +72,7 @@ def with_agents_as_callers(
     return pl.concat([moved, work], how="diagonal_relaxed")
 
 
-def _made_by_agents(
-    recording: Recording, calls: pl.DataFrame, messages: pl.DataFrame
-) -> pl.DataFrame:
+def _made_by_agents(recording: Events, calls: pl.DataFrame, messages: pl.DataFrame) -> pl.DataFrame:
     """Return the outermost calls of agents, with the `agent` of each."""
     arrivals = recording.frame(coordination.MessageReceived, ["sequence", "message_id", "to"])
     events = pl.concat(recording.batches(columns=["sequence", "cause", "process"]))
@@ -112,7 +110,7 @@ def _nearest(events: pl.DataFrame, marks: pl.Series) -> pl.Series:
     return pl.Series(nearest[sequence], dtype=pl.Int64)
 
 
-def _handled_messages(recording: Recording) -> pl.DataFrame:
+def _handled_messages(recording: Events) -> pl.DataFrame:
     """Return when an agent worked on each message, and the row that stands for its `session`."""
     sessions = sessions_of(recording)
     fields = ["sequence", "time", "to", "message_id", "duration", "began"]

@@ -20,7 +20,7 @@ from foundation_lab.telemetry.pattern import StoredName
 from foundation_lab.units.formatting import count_text
 
 if TYPE_CHECKING:
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
 
 BALANCER: Final = load_balancer.CALLS.name
 AGENTS: Final = "protocol"
@@ -62,7 +62,7 @@ class Group(NamedTuple):
         return count_text(len(self.members), "replica" if self.kind == BALANCER else "agent")
 
 
-def balancers(recording: Recording, calls: pl.DataFrame) -> list[Group]:
+def balancers(recording: Events, calls: pl.DataFrame) -> list[Group]:
     """Return the balancers with those of their hosts that served some of the calls."""
     if load_balancer.Picked.event_name not in recording.counts:
         return []
@@ -76,7 +76,7 @@ def balancers(recording: Recording, calls: pl.DataFrame) -> list[Group]:
 
 
 def with_replicas_folded(
-    recording: Recording, calls: pl.DataFrame, groups: list[Group]
+    recording: Events, calls: pl.DataFrame, groups: list[Group]
 ) -> pl.DataFrame:
     """Return the calls, with those of replicas as calls of their balancer."""
     balancer_of = {member: group.name for group in groups for member in group.members}
@@ -89,7 +89,7 @@ def with_replicas_folded(
     )
 
 
-def work_of_agents(recording: Recording, calls: pl.DataFrame) -> tuple[pl.DataFrame, list[Group]]:
+def work_of_agents(recording: Events, calls: pl.DataFrame) -> tuple[pl.DataFrame, list[Group]]:
     """Return the ended sessions as calls within some calls, and the agents of each protocol.
 
     Each message outside of sessions that was handled or dropped is such a call, too.
@@ -113,7 +113,7 @@ def work_of_agents(recording: Recording, calls: pl.DataFrame) -> tuple[pl.DataFr
     return _as_calls(recording, work, calls), groups
 
 
-def sessions_within(recording: Recording, calls: pl.DataFrame) -> pl.DataFrame:
+def sessions_within(recording: Events, calls: pl.DataFrame) -> pl.DataFrame:
     """Return the ended sessions that began within some calls, as calls that these made."""
     if recording.facts.files or coordination.MessageSent.event_name not in recording.counts:
         return pl.DataFrame(schema=SCHEMA)
@@ -121,12 +121,12 @@ def sessions_within(recording: Recording, calls: pl.DataFrame) -> pl.DataFrame:
     return _as_calls(recording, sessions, calls).drop_nulls(["parent", "duration"])
 
 
-def _sessions(recording: Recording) -> pl.DataFrame:
+def _sessions(recording: Events) -> pl.DataFrame:
     known = sessions_of(recording).ended.filter(pl.col("protocol") != NO_PROTOCOL)
     return with_ids_of_requests(recording, known).select(*_OF_WORK, "error", service="protocol")
 
 
-def _as_calls(recording: Recording, work: pl.DataFrame, calls: pl.DataFrame) -> pl.DataFrame:
+def _as_calls(recording: Events, work: pl.DataFrame, calls: pl.DataFrame) -> pl.DataFrame:
     work = work.join(callers_of(recording, work, calls), on="sequence", how="left").with_columns(
         kind=pl.lit(AGENTS), duration=pl.col("time") - pl.col("start")
     )
@@ -146,7 +146,7 @@ def _unlike(replicas: pl.DataFrame) -> dict[str, str]:
     return dict(judged.select("host", how=how).drop_nulls().iter_rows())
 
 
-def _single_messages(recording: Recording, sent: pl.DataFrame) -> pl.DataFrame:
+def _single_messages(recording: Events, sent: pl.DataFrame) -> pl.DataFrame:
     """Return the messages outside of sessions, each from its sending to its handling or loss."""
     fates = {
         "ok": coordination.MessageHandled.event_name,

@@ -11,7 +11,7 @@ from foundation_lab.telemetry.events import agent, coordination
 from foundation_lab.units.formatting import count_text
 
 if TYPE_CHECKING:
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
 
 _SHARE_OF_RUN: Final = 0.1
 """The share of a run for which a stall must last. A shorter wait may be ordinary work that the end
@@ -39,7 +39,7 @@ _REASONS: Final = {
 _OTHER_REASON: Final = ("stopped taking messages", "")
 
 
-def stalls(recording: Recording) -> list[str]:
+def stalls(recording: Events) -> list[str]:
     """Return clauses on the agents that ignored messages or left them waiting, with the reasons."""
     clauses, stalled = [], _stalled(recording)
     for (state,), rows in stalled.group_by("state", maintain_order=True):
@@ -53,7 +53,7 @@ def stalls(recording: Recording) -> list[str]:
     return clauses
 
 
-def silence(recording: Recording) -> str | None:
+def silence(recording: Events) -> str | None:
     """Return a sentence if agents were registered, and no message was ever sent."""
     registered = recording.counts.get(agent.Registered.event_name)
     if not registered or coordination.MessageSent.event_name in recording.counts:
@@ -66,7 +66,7 @@ def _named(agents: pl.Series) -> str:
     return f"{count_text(len(agents), 'agent')} ({names})"
 
 
-def _lacking_a_handler(recording: Recording) -> pl.Series:
+def _lacking_a_handler(recording: Events) -> pl.Series:
     """Return the agents that ignored a type of message which no completed session has sent.
 
     An auction goes to every neighbour, also to those that are meant to have no part in it.
@@ -80,11 +80,11 @@ def _lacking_a_handler(recording: Recording) -> pl.Series:
     return ignored["agent_id"].unique().sort()
 
 
-def _last_changes(recording: Recording) -> pl.DataFrame:
+def _last_changes(recording: Events) -> pl.DataFrame:
     return recording.frame(agent.StateChange).unique("agent_id", keep="last")
 
 
-def _invited_while_starting(recording: Recording) -> pl.Series:
+def _invited_while_starting(recording: Events) -> pl.Series:
     """Return the agents that a coordinator wanted, but that had long been starting at the end.
 
     A coordinator sends nothing to such an agent, so no waiting message shows its stall.
@@ -102,7 +102,7 @@ def _invited_while_starting(recording: Recording) -> pl.Series:
     return missed.filter(pl.col("invited") >= pl.col("time"))["agent_id"].unique().sort()
 
 
-def _stalled(recording: Recording) -> pl.DataFrame:
+def _stalled(recording: Events) -> pl.DataFrame:
     """Return the address (`to`), the last `state` and the `waiting` messages of stalled agents."""
     handled_event = coordination.MessageHandled
     is_recorded = recording.facts.events_revision >= handled_event.added_in_revision

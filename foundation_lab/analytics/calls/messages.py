@@ -16,9 +16,9 @@ from foundation_lab.analytics.arguments import require_columns
 from foundation_lab.analytics.calls.traced_messages import traced_messages
 from foundation_lab.analytics.display import About, described
 from foundation_lab.analytics.frames import Frame, Rows, as_polars, require_recording
+from foundation_lab.recording.events import Events
 from foundation_lab.recording.ids import full_id
 from foundation_lab.recording.inputs import opens_paths
-from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.sessions.table import TOO_LATE, sessions_of
 from foundation_lab.telemetry.pattern import StoredName
 from foundation_lab.units.clock import Moment
@@ -53,7 +53,7 @@ _FAMILY: Final = "foundation.mabeam.coordination."
 @explains_keywords
 @opens_paths
 def messages(
-    recording: Recording,
+    recording: Events,
     *,
     agent: str | Iterable[str] | None = None,
     request: str | None = None,
@@ -225,7 +225,7 @@ def agent_activity(messages: Rows[Frame]) -> Frame:
 
 @explains_keywords
 @opens_paths
-def known_messages(recording: Recording, agent: str, sequence: int | str) -> pl.DataFrame:
+def known_messages(recording: Events, agent: str, sequence: int | str) -> pl.DataFrame:
     """Return what an agent knew at an event, such as its decision: the messages that it had read.
 
     Args:
@@ -265,7 +265,7 @@ def known_messages(recording: Recording, agent: str, sequence: int | str) -> pl.
     return _described(known, f"Messages that {agent} had read at event {sequence}")
 
 
-def leading_messages(recording: Recording, sequences: Iterable[int]) -> list[str | None]:
+def leading_messages(recording: Events, sequences: Iterable[int]) -> list[str | None]:
     """Return for each event, by `sequence`, the id of the last message whose arrival led to it."""
     received = _frame(recording, "message_received")
     arrivals = dict(zip(received["sequence"], received["message_id"], strict=True))
@@ -298,7 +298,7 @@ def _counted(rows: pl.DataFrame) -> str:
 
 
 def _messages_of(given: Rows[Frame]) -> Rows[Frame]:
-    return cast("Frame", messages(given)) if isinstance(given, Recording) else given
+    return cast("Frame", messages(given)) if isinstance(given, Events) else given
 
 
 def _of_request(frame: pl.DataFrame, request: str) -> pl.Expr:
@@ -318,11 +318,11 @@ def _of_request(frame: pl.DataFrame, request: str) -> pl.Expr:
     return wanted
 
 
-def _frame(recording: Recording, event: str) -> pl.DataFrame:
+def _frame(recording: Events, event: str) -> pl.DataFrame:
     return recording.frame(StoredName(_FAMILY + event))
 
 
-def _first(recording: Recording, event: str, **columns: str) -> pl.DataFrame:
+def _first(recording: Events, event: str, **columns: str) -> pl.DataFrame:
     """Return columns of the first event of each message, under new names."""
     frame = _frame(recording, event).unique("message_id", keep="first", maintain_order=True)
     return frame.select("message_id", **{name: pl.col(each) for name, each in columns.items()})

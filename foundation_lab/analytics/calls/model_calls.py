@@ -12,9 +12,9 @@ from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.analytics.arguments import require_columns
 from foundation_lab.analytics.display import About, described
 from foundation_lab.analytics.frames import require_recording
+from foundation_lab.recording.events import Events
 from foundation_lab.recording.inputs import opens_paths
 from foundation_lab.recording.overview import warn_of_sample
-from foundation_lab.recording.recording import Recording
 from foundation_lab.telemetry.pattern import StoredName
 from foundation_lab.units.formatting import count_text
 
@@ -26,7 +26,7 @@ _PRICES: Final = (
 @explains_keywords
 @opens_paths
 def model_usage(
-    recording: Recording,
+    recording: Events,
     by: str | Sequence[str] = ("agent_id", "caller"),
     *,
     prices: Mapping[str, tuple[float, float]] | None = None,
@@ -77,7 +77,7 @@ def model_usage(
     )
 
 
-def model_calls_of(recording: Recording) -> pl.DataFrame:
+def model_calls_of(recording: Events) -> pl.DataFrame:
     """Return the events ``model.call``, with the fields that some recordings lack."""
     calls = recording.frame(StoredName("foundation.model.call"))
     if "caller" not in calls.columns:  # an older recording

@@ -18,7 +18,7 @@ from foundation_lab.analytics.calls.call_trees import (
 )
 from foundation_lab.analytics.calls.session_causes import explain, listed
 from foundation_lab.errors import DeadlinePassed, TimedOut
-from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.events import Events
 from foundation_lab.recording.relays.wrappers import RELAYS
 from foundation_lab.recording.sessions.table import failed_sessions
 from foundation_lab.recording.texts.secrets import without_secrets
@@ -55,7 +55,7 @@ class Account(NamedTuple):
     details: dict[int, str]
 
 
-def explain_request(recording: Recording, correlation_id: str) -> Account | None:
+def explain_request(recording: Events, correlation_id: str) -> Account | None:
     """Explain the request with this id, if any. If several have it, prefer a failed one."""
     own = recording.calls.filter(pl.col("parent").is_null(), correlation_id=correlation_id)
     requests = own.filter(pl.col("sequence").is_in(recording._requests["sequence"].implode()))
@@ -69,7 +69,7 @@ def explain_request(recording: Recording, correlation_id: str) -> Account | None
     return explain_call(recording, ranked["sequence"][-1])
 
 
-def explain_call(recording: Recording, sequence: int) -> Account:
+def explain_call(recording: Events, sequence: int) -> Account:
     """Explain an outermost call, given the `sequence` of the event that ended it."""
     all_calls = served_calls(recording)
     outermost = all_calls.filter(sequence=sequence)
@@ -101,7 +101,7 @@ def explain_call(recording: Recording, sequence: int) -> Account:
     return _account(sentences, details, sequence)
 
 
-def _explain_open(recording: Recording, request: Row) -> Account:
+def _explain_open(recording: Events, request: Row) -> Account:
     """Explain a request that had not ended when the run did."""
     clock, end = recording.clock, float(recording._extent[1])
     correlation_id = request["correlation_id"]
@@ -126,7 +126,7 @@ def _account(sentences: list[str], details: dict[int, str], last_event: int) -> 
 # -- Where the failure began -----------------------------------------------------------------------
 
 
-def _failure_chain(recording: Recording, calls: pl.DataFrame, related: pl.DataFrame) -> list[Row]:
+def _failure_chain(recording: Events, calls: pl.DataFrame, related: pl.DataFrame) -> list[Row]:
     """Return the request, its failed call, the failed call within that one, and so on.
 
     Each of them says whether it `passes_on` the error of the next. If the last one timed out, it
@@ -145,7 +145,7 @@ def _failure_chain(recording: Recording, calls: pl.DataFrame, related: pl.DataFr
     return [*chain[:-1], chain[-1] | {"awaited": awaited.get(chain[-1]["sequence"])}]
 
 
-def _without_relays(recording: Recording, chain: list[Row]) -> list[Row]:
+def _without_relays(recording: Events, chain: list[Row]) -> list[Row]:
     """End a chain at its origin. If that is outside it, the last call gets its `root`."""
     if recording.facts.files or len(chain) == 1 or chain[-1]["awaited"]:
         return chain
@@ -168,7 +168,7 @@ def _outlasts(call: Row, other: Row) -> bool:
 # -- Sentences on the calls ------------------------------------------------------------------------
 
 
-def _main_sentence(recording: Recording, chain: list[Row]) -> str:
+def _main_sentence(recording: Events, chain: list[Row]) -> str:
     """Return the sentence on how the request ended, and on the call in which its failure began."""
     request, origin = chain[0], chain[-1]
     preposition = "of" if request["kind"] == "client" else "to"
@@ -198,7 +198,7 @@ def _attempts(chain: list[Row]) -> list[str]:
     return [f"That was {listed(texts)}."] if texts else []
 
 
-def _longest_step(recording: Recording, request: Row, children: Children) -> list[str]:
+def _longest_step(recording: Events, request: Row, children: Children) -> list[str]:
     """Return a sentence on the service with the largest part of the critical path."""
     if not request["duration"] or request["sequence"] not in children:
         return []
@@ -243,7 +243,7 @@ def _ending_text(call: Row, known_error: str | None = None) -> str:
     return f"{_name(call)} {verb}{error}{after}"
 
 
-def _outcome_text(recording: Recording, request: Row) -> str:
+def _outcome_text(recording: Events, request: Row) -> str:
     if request["outcome"] == "ok" and recording.facts.unknown_outcomes:
         return "ended without a known failure"
     return _OUTCOME_VERBS[request["outcome"]] + _error_text(request)
@@ -260,7 +260,7 @@ def _name(call: Row) -> str:
     return f"the {noun.replace('_', ' ')} '{call['service']}'"
 
 
-def _field(recording: Recording, call: Row, name: str) -> Any:
+def _field(recording: Events, call: Row, name: str) -> Any:
     """Return a field of the event that ended a simulated call; ``None`` if it has no such field."""
     if recording.facts.files:  # imported attributes may mean anything, and may be private
         return None
@@ -272,7 +272,7 @@ def _field(recording: Recording, call: Row, name: str) -> Any:
 # -- Sentences on other events, by their sequence --------------------------------------------------
 
 
-def _breaker_opening(recording: Recording, call: Row) -> dict[int, str]:
+def _breaker_opening(recording: Events, call: Row) -> dict[int, str]:
     """Return why a breaker that rejected a call had last opened."""
     if (call["kind"], call["outcome"]) != (events.circuit_breaker.CALLS.name, "rejected"):
         return {}
@@ -289,13 +289,13 @@ def _breaker_opening(recording: Recording, call: Row) -> dict[int, str]:
     return {last["sequence"]: f"{text}."}
 
 
-def _failed_sessions(recording: Recording, correlation_id: str | None) -> dict[int, str]:
+def _failed_sessions(recording: Events, correlation_id: str | None) -> dict[int, str]:
     """Return the explanation of the last session of agents that failed within a request."""
     failed = failed_sessions(recording).filter(_has_id(correlation_id))
     return {each["sequence"]: explain(recording, each).text for each in failed.tail(1).to_dicts()}
 
 
-def _faults(recording: Recording, request: Row, services: set[str]) -> dict[int, str]:
+def _faults(recording: Events, request: Row, services: set[str]) -> dict[int, str]:
     """Return the faults that struck a request, and others that were active during it."""
     strikes = _strikes(recording, request["correlation_id"])
     texts = {
@@ -323,7 +323,7 @@ def _faults(recording: Recording, request: Row, services: set[str]) -> dict[int,
     return texts
 
 
-def _strikes(recording: Recording, correlation_id: str | None) -> list[Row]:
+def _strikes(recording: Events, correlation_id: str | None) -> list[Row]:
     """Return the first strike of each fault on a request."""
     own = recording.frame(events.fault.Struck).filter(_has_id(correlation_id))
     return own.unique("fault_id", keep="first", maintain_order=True).to_dicts()

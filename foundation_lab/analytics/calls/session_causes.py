@@ -17,7 +17,7 @@ from foundation_lab.units.formatting import count_text, duration_text, first_few
 from foundation_lab.units.instants import passed
 
 if TYPE_CHECKING:
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
     from foundation_lab.recording.sessions.table import Sessions
 
 Row = dict[str, Any]
@@ -95,7 +95,7 @@ class Explanation(NamedTuple):
         return has_failed and any(each.state == "busy" for each in self.obstacles)
 
 
-def session_named(recording: Recording, name: str, column: str = "session_id") -> Row | None:
+def session_named(recording: Events, name: str, column: str = "session_id") -> Row | None:
     """Return the session with an id, if any; of several, the last that failed, or else the last."""
     named = sessions_of(recording).all.filter(pl.col(column) == name)
     if named.is_empty():
@@ -113,7 +113,7 @@ def details_of(found: Explanation) -> dict[int, str]:
     return details
 
 
-def explain(recording: Recording, session: Row) -> Explanation:
+def explain(recording: Events, session: Row) -> Explanation:
     """Return the explanation of a row of `Sessions.all`."""
     every = sessions_of(recording)
     if session["outcome"] is None:
@@ -141,7 +141,7 @@ def explain(recording: Recording, session: Row) -> Explanation:
     return Explanation(session, messages, without_secrets(outcome), obstacles, other_losses, waited)
 
 
-def lost_results(recording: Recording) -> pl.DataFrame:
+def lost_results(recording: Events) -> pl.DataFrame:
     """Return `number`, `to` and `type` of the messages with a result that never got through.
 
     Such a message is sent at the moment at which its session completes. It is not lost if a copy or
@@ -176,7 +176,7 @@ def listed(texts: list[str]) -> str:
 # -- Private ---------------------------------------------------------------------------------------
 
 
-def _outcome(recording: Recording, session: Row, answered: str) -> str:
+def _outcome(recording: Events, session: Row, answered: str) -> str:
     error, clock = session["error"], recording.clock
     subject = f"The {noun_for([session['protocol']])} {session['session_id']!r}"
     if session["outcome"] is None:
@@ -202,7 +202,7 @@ def _outcome(recording: Recording, session: Row, answered: str) -> str:
     return f"{text} ({listed(tally)})." if tally else f"{text}."
 
 
-def _waited(recording: Recording, session: Row) -> float | None:
+def _waited(recording: Events, session: Row) -> float | None:
     waits = recording.frame(events.coordination.Waited).filter(
         pl.col("sequence").is_between(session["opened"], session["sequence"]),
         session_id=session["session_id"],
@@ -220,7 +220,7 @@ def _expects_answers(every: Sessions, session: Row) -> bool:
     return not every.messages.join(leaders, on=["number", "to"], how="semi").is_empty()
 
 
-def _contradictions(recording: Recording, session: Row) -> str:
+def _contradictions(recording: Events, session: Row) -> str:
     """Return a sentence on the later ends of a session, after a space; nothing if there is none."""
     later = later_ends(recording).filter(number=session["number"])
     texts = []
@@ -243,7 +243,7 @@ def _other_losses(every: Sessions, session: Row, agents: list[str]) -> int:
     ).height
 
 
-def _lost_and_late(recording: Recording, session: Row, messages: pl.DataFrame) -> list[Obstacle]:
+def _lost_and_late(recording: Events, session: Row, messages: pl.DataFrame) -> list[Obstacle]:
     """Return the lost messages, and those that were sent before the end but arrived after it."""
     drops = recording.frame(events.coordination.MessageDropped).select(
         "message_id", "reason", dropped="time", drop="sequence"
@@ -286,7 +286,7 @@ def _route(message: Row, leader: str) -> str:
     return f"from {message['from']}{receiver}"
 
 
-def _absences(recording: Recording, session: Row, agents: list[str]) -> list[Obstacle]:
+def _absences(recording: Events, session: Row, agents: list[str]) -> list[Obstacle]:
     """Return the agents that were absent at some time of the session, each once."""
     periods = absences(recording).filter(
         pl.col("agent").is_in(agents),
@@ -302,7 +302,7 @@ def _absences(recording: Recording, session: Row, agents: list[str]) -> list[Obs
 
 
 def _silent(
-    recording: Recording, session: Row, messages: pl.DataFrame, agents: set[str]
+    recording: Events, session: Row, messages: pl.DataFrame, agents: set[str]
 ) -> list[Obstacle]:
     """Return those of some agents that sent nothing in time, although no message failed them."""
     before_end = messages.filter(pl.col("sequence") <= session["sequence"])

@@ -7,12 +7,12 @@ from collections import Counter
 import polars as pl
 
 from foundation_lab.analytics.calls.session_causes import Explanation, explain
-from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.events import Events
 from foundation_lab.recording.sessions.table import later_ends, open_sessions, sessions_of
 from foundation_lab.recording.work.kinds import SESSIONS, Work
 
 
-def example_session(recording: Recording, *, with_messages: bool = False) -> Explanation | None:
+def example_session(recording: Events, *, with_messages: bool = False) -> Explanation | None:
     """Return the session that explains most about a run; ``None`` if none ended or is overdue.
 
     A session that ended twice comes first. Next is the middle one of the sessions with the most
@@ -39,7 +39,7 @@ def example_session(recording: Recording, *, with_messages: bool = False) -> Exp
     return explain(recording, alike.row(len(alike) // 2, named=True))
 
 
-def role_of(recording: Recording, example: Explanation) -> str:
+def role_of(recording: Events, example: Explanation) -> str:
     """Return the words before the noun of the result of `example_session`, such as ``A failed``."""
     if example.session["outcome"] != "ok":
         return "An open" if example.session["outcome"] is None else "A failed"
@@ -47,7 +47,7 @@ def role_of(recording: Recording, example: Explanation) -> str:
     return "A disputed" if is_disputed else "The slowest"
 
 
-def overdue_sessions(recording: Recording) -> pl.DataFrame:
+def overdue_sessions(recording: Events) -> pl.DataFrame:
     """Return the rows of `open_sessions` that should have ended by now, the oldest first."""
     overdue, keys = Work(SESSIONS, recording).overdue, ["session_id", "start"]
     return open_sessions(recording).join(overdue, on=keys, how="semi", maintain_order="left")

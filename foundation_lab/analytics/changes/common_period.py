@@ -28,10 +28,10 @@ if TYPE_CHECKING:
     from foundation_lab.analytics.streams.ledger import Ledger
     from foundation_lab.measures.items import Items
     from foundation_lab.measures.periods import Period
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
 
 
-def common_period(before: Recording, after: Recording) -> Period:
+def common_period(before: Events, after: Events) -> Period:
     """Return the period to compare. It has no end unless a run was cut short."""
     starts, ends = zip(period_of(before), period_of(after), strict=True)
     if ends_early(before.facts) or ends_early(after.facts):
@@ -47,7 +47,7 @@ class Covered:
         ledger, derived: The work that started in the period, for the tests of `fault_effects`.
     """
 
-    def __init__(self, run: Recording, period: Period) -> None:
+    def __init__(self, run: Events, period: Period) -> None:
         self._start, end = period
         self._is_cut = math.isfinite(end)
         self._horizon = run.horizon[0], end if self._is_cut else run.horizon[1]

@@ -21,9 +21,9 @@ from foundation_lab.analytics.changes.wording import on_leaders
 from foundation_lab.analytics.subjects import other_work
 from foundation_lab.prose import Note, code, prefixed
 from foundation_lab.recording.advisories import advisories_on
+from foundation_lab.recording.events import Events
 from foundation_lab.recording.failures.cautions import cautions_on_failures
 from foundation_lab.recording.missing_data import gaps_in
-from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.time_arguments import require_comparable
 
 MEASURES: Final[tuple[Measure, ...]] = get_args(Measure)
@@ -57,7 +57,7 @@ def changes_among(
     found = of_pairs(pairs, by, measures, shared_among(confidence, len(pairs)), are_runs=are_runs)
     if others[1:]:
         found = against(found, code(baseline))
-    recordings = {name: run for name, run in runs.items() if isinstance(run, Recording)}
+    recordings = {name: run for name, run in runs.items() if isinstance(run, Events)}
     if len(recordings) < len(runs):
         return found
     sides = [Side.of(place, run) for place, run in enumerate(recordings.values())]
@@ -89,7 +89,7 @@ def of_pairs(
             found = _of_runs(both, by, measures, confidence)
         else:
             found = _of_requests(before, after, by, measures, confidence)
-        runs = [side for side in (before, after) if isinstance(side, Recording)]
+        runs = [side for side in (before, after) if isinstance(side, Events)]
         advisories = tuple(text for run in runs for text in advisories_on(run))
         results.append(replace(_with_setting(found, setting), _advisories=advisories))
     return results[0] if len(results) == 1 else _together(results)
@@ -153,12 +153,12 @@ def _of_requests(
     without_outcomes = tuple(
         name
         for name, side in zip(NAMES, (before, after), strict=True)
-        if isinstance(side, Recording) and side.facts.unknown_outcomes
+        if isinstance(side, Events) and side.facts.unknown_outcomes
     )
     on_data = (
         prefixed(f"{name}: ", caution)
         for name, side in zip(NAMES, (before, after), strict=True)
-        if isinstance(side, Recording)
+        if isinstance(side, Events)
         for caution in (*gaps_in(side.facts).values(), *cautions_on_failures(side))
     )
     notes = (*found.notes, *on_data, *_on_other_work(before, after))
@@ -166,12 +166,12 @@ def _of_requests(
 
 
 def _is_whole_run(side: object) -> bool:
-    return isinstance(side, Recording) and not side.facts.files and not side.facts.since
+    return isinstance(side, Events) and not side.facts.files and not side.facts.since
 
 
 def _on_other_work(before: object, after: object) -> list[str]:
     """Return a note on each further kind of work that two recordings have."""
-    if not (isinstance(before, Recording) and isinstance(after, Recording)):
+    if not (isinstance(before, Events) and isinstance(after, Events)):
         return []
     return [
         Note(f"The {words} were not compared", f"pass before.{rows} and after.{rows}.")

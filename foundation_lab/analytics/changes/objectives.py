@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 
     from foundation_lab.analytics.changes.steps import Step
     from foundation_lab.documents.card import Card
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
 
 SIDE: Final = "run"
 """The column that says ``before`` or ``after``, or that names one of more than two runs."""
@@ -59,7 +59,7 @@ class Objectives:
     offset: int = 0
 
     @classmethod
-    def of_runs(cls, runs: Mapping[str, Recording], steps: Sequence[Step]) -> Objectives | None:
+    def of_runs(cls, runs: Mapping[str, Events], steps: Sequence[Step]) -> Objectives | None:
         """Return those of some named recordings, if any has objectives."""
         if not any(objectives_in(run.facts) for run in runs.values()):
             return None

@@ -30,7 +30,7 @@ from foundation_lab.measures.items import ROUNDING
 from foundation_lab.measures.periods import Period
 from foundation_lab.recording import dataframes
 from foundation_lab.recording.calls import ROOT_COLUMNS
-from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.events import Events
 from foundation_lab.recording.sessions.table import are_sessions
 from foundation_lab.recording.texts.field_names import is_private
 from foundation_lab.recording.texts.redaction import is_shown
@@ -177,9 +177,7 @@ def populations_of(
     times = None
     if all("time" in each.columns for each in (first, second)):
         times = first["time"].to_numpy(), second["time"].to_numpy()
-    is_undated = any(
-        isinstance(each, Recording) and not each.facts.start for each in (before, after)
-    )
+    is_undated = any(isinstance(each, Events) and not each.facts.start for each in (before, after))
     are_simultaneous = times is not None and not is_undated and _overlap(*times)
     sample_rates = _sample_rate(before), _sample_rate(after)
     is_sampled_alike = sample_rates[BEFORE] == sample_rates[AFTER]
@@ -208,7 +206,7 @@ def _rows(
 ) -> pl.DataFrame:
     """Return one side in order of time, with `time` and `duration` in seconds."""
     refuse_several(source)
-    if isinstance(source, Recording):
+    if isinstance(source, Events):
         rows = _main_rows(source)
         labels = [by] if isinstance(by, str) else by or ()
         if isinstance(messages := messages_instead(source, {*labels} - {"service"}), pl.DataFrame):
@@ -247,14 +245,14 @@ def _rows(
     return rows if times.is_sorted() else rows.sort("time", maintain_order=True)
 
 
-def _within(rows: pl.DataFrame, run: Recording, period: Period | None) -> pl.DataFrame:
+def _within(rows: pl.DataFrame, run: Events, period: Period | None) -> pl.DataFrame:
     if period is None or (period[0] <= run.horizon[0] and math.isinf(period[1])):
         return rows
     start = pl.col("time") - pl.col("duration").fill_null(0)
     return rows.filter(start >= period[0] - ROUNDING, pl.col("time") < period[1] - ROUNDING)
 
 
-def _main_rows(run: Recording) -> pl.DataFrame:
+def _main_rows(run: Events) -> pl.DataFrame:
     """Return the requests, or else the main work, or else the processes of a SimPy model."""
     rows = rows_of(run) if run._requests.is_empty() else run._requests
     if rows.is_empty() and has_entities(run) and not obstacle_to_derived_work(run, PROCESSES):
@@ -340,7 +338,7 @@ def _usual_labels(rows: pl.DataFrame) -> list[str]:
 
 
 def _private(names: list[str], *sides: object) -> tuple[str, ...]:
-    facts = [each.facts if isinstance(each, Recording) else None for each in sides]
+    facts = [each.facts if isinstance(each, Events) else None for each in sides]
     return tuple(name for name in names if not all(is_shown(name, each) for each in facts))
 
 

@@ -35,7 +35,7 @@ from foundation_lab.analytics.streams.streams import streams_of
 from foundation_lab.measures.items import Items
 from foundation_lab.prose import prefixed
 from foundation_lab.recording.aggregates.intervals import LEAST_RUNS
-from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.events import Events
 from foundation_lab.recording.work.kinds import OBSERVED, words_for
 from foundation_lab.units.formatting import plural
 from foundation_lab.units.values import SECONDS
@@ -260,7 +260,7 @@ def _of_run(source: Source, runs: int) -> _OfRun:
         if not (subject.stream and is_derived(subject.stream.kind))
     }
     reach = {}
-    if isinstance(run, Recording) and source.scope.keys == (STREAM,):
+    if isinstance(run, Events) and source.scope.keys == (STREAM,):
         streams.update(_end_to_end(run, profile))
         reach = reach_in(run)
     no_work = profile(Items.finished(np.empty(0), np.empty(0), np.empty(0, bool)))
@@ -282,7 +282,7 @@ def _of_subject(subject: Subject, keys: Sequence[str], profile: Callable[..., Pr
 
 
 def _end_to_end(
-    run: Recording, profile: Callable[..., Profile]
+    run: Events, profile: Callable[..., Profile]
 ) -> Iterator[tuple[tuple[Any, ...], _Stream]]:
     """Yield even those that the analyses do not show, since the other side's may be shown."""
     derived = derived_work(run)

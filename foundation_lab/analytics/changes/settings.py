@@ -7,8 +7,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final, NamedTuple
 
 from foundation_lab.prose import code, plain
+from foundation_lab.recording.events import Events
 from foundation_lab.recording.origin import model_of
-from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import Facts, StoredFaults
 from foundation_lab.recording.texts.secrets import without_secrets
 from foundation_lab.units.formatting import first_few
@@ -38,7 +38,7 @@ def is_same_model(before: Facts, after: Facts) -> bool:
     return bool(before.scenario and after.scenario) and before.name == after.name
 
 
-def replay_of(run: Recording, replay: Recording, *, differs: bool) -> Replay | None:
+def replay_of(run: Events, replay: Events, *, differs: bool) -> Replay | None:
     """Return how one run replays another; ``None`` unless they have the same seed."""
     has_seeds = run.facts.is_simulated and replay.facts.is_simulated
     if not has_seeds or run.facts.seed != replay.facts.seed:
@@ -46,7 +46,7 @@ def replay_of(run: Recording, replay: Recording, *, differs: bool) -> Replay | N
     return Replay(replay.facts.seed, plain(changed_settings(run, replay)), differs)
 
 
-def changed_settings(run: Recording, replay: Recording) -> str:
+def changed_settings(run: Events, replay: Events) -> str:
     """Return a phrase such as "`db.size=4` and an edited `RATE`"; empty if nothing is known."""
     before, after = run.facts, replay.facts
     changes: list[str] = []
@@ -91,7 +91,7 @@ def of_scenario(scenario: Mapping[str, Any]) -> dict[str, Any]:
     return {key: value for key, value in scenario.items() if key not in _IGNORED_KEYS}
 
 
-def _edits_between(run: Recording, replay: Recording) -> list[str]:
+def _edits_between(run: Events, replay: Events) -> list[str]:
     """Return the parts of a model that were edited since one of its runs, but not the other."""
     first, second = model_of(run), model_of(replay)
     return sorted({*first.edits()} ^ {*second.edits()}) if first and second else []

@@ -24,7 +24,7 @@ from foundation_lab.recording.work.journeys.members import (
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence
 
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
 
 
 class Skip(NamedTuple):
@@ -52,7 +52,7 @@ class Skip(NamedTuple):
 
 
 @once_per_run
-def reach_in(run: Recording) -> dict[str, Reach]:
+def reach_in(run: Events) -> dict[str, Reach]:
     """Return the steps of each client's journeys, or nothing if they cannot be traced."""
     if kinds.has_entities(run) and process_streams(run):
         return reach_of_processes(run)

@@ -11,7 +11,7 @@ from foundation_lab.recording.missing_data import ends_early
 if TYPE_CHECKING:
     from collections.abc import Collection, Mapping, Sequence
 
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
     from foundation_lab.recording.schema import Defect
 
 
@@ -34,7 +34,7 @@ class Side:
     is_complete: bool = True
 
     @classmethod
-    def of(cls, place: int, run: Recording) -> Side:
+    def of(cls, place: int, run: Events) -> Side:
         """Return that of a single run."""
         facts = run.facts
         return cls(place, [facts.defects], facts._rules, [run.counts], not ends_early(facts))

@@ -21,7 +21,7 @@ from foundation_lab.analytics.explore.user_call import UserCall
 from foundation_lab.analytics.runs import RUN, Sweep, key_column, require_runs
 from foundation_lab.measures.study import Replicate, Study
 from foundation_lab.prose import code
-from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.events import Events
 from foundation_lab.recording.remembered import remembered
 
 if TYPE_CHECKING:
@@ -90,7 +90,7 @@ def _examined(analysis: str, source: Source, examine: Callable[[Source], Summary
     # groups, columns and series are read.
     query = source.query
     reads_frames = query.groups or query.column or query.series or query.offered
-    if analysis not in _REMEMBERED or not isinstance(source.data, Recording) or reads_frames:
+    if analysis not in _REMEMBERED or not isinstance(source.data, Events) or reads_frames:
         return examine(source)
     # The period stands for `start` and `end`: in the hour that repeats when summer time ends, two
     # datetimes are equal although they are an hour apart.
@@ -108,7 +108,7 @@ def _require_valid_kind(data: Any, query: Query) -> None:
     if query.kind == "series" and query.failed is not None:
         raise ValueError('failed= applies only to requests. Omit it, or omit kind="series".')
     runs = data.values() if isinstance(data, Mapping) else [data]
-    if any(isinstance(run, Recording | Sweep) for run in runs):
+    if any(isinstance(run, Events | Sweep) for run in runs):
         raise TypeError(
             "kind= and failed= apply only to dataframes, because a run already records its "
             "requests and outcomes. Omit them, or pass a dataframe such as run.requests."

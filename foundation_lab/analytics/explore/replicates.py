@@ -11,7 +11,7 @@ from foundation_lab.measures.durations import Durations
 from foundation_lab.measures.items import Items, Numbers
 from foundation_lab.measures.tally import tally_of
 from foundation_lab.recording.aggregates.sketch import Sample
-from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.events import Events
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -35,7 +35,7 @@ def replicate_of(source: Source, runs: int = 1) -> Replicate:
         source.require_times()
         first, last = source.scope.period
         windows.require_few(last - first, [len(one.work) for one in source.subjects] * runs)
-        if not isinstance(source.data, Recording):  # each seed's lists begin at their own time
+        if not isinstance(source.data, Events):  # each seed's lists begin at their own time
             return whole
     periods = source.query.windows_in(source.scope, whole.selected[1])
     return small_enough(source, list(periods.values()), runs)

@@ -43,9 +43,9 @@ from foundation_lab.recording import dataframes
 from foundation_lab.recording.advisories import advisories_on
 from foundation_lab.recording.call_roles import has_role
 from foundation_lab.recording.calls import has_calls, incoming_among
+from foundation_lab.recording.events import Events
 from foundation_lab.recording.excerpt import whole_run
 from foundation_lab.recording.overview import cautions_on_run, text_of_sample_rate
-from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.time_units import has_unknown_unit
 from foundation_lab.recording.traces.call_table import working_calls
 from foundation_lab.recording.work.estimates import estimates_in, remedy_for
@@ -103,7 +103,7 @@ class Source:
         )
         if query.windows:
             scope = replace(scope, write=replace(scope.write, decimals=query.windows.decimals))
-        if not isinstance(data, Recording):
+        if not isinstance(data, Events):
             scope = replace(scope, rows=sum(len(subject.work) for subject in source.subjects))
         if sample := text_of_sample_rate(dataframes.sample_rate_of(data)):
             scope = replace(scope, cautions=(*scope.cautions, f"counts are based on {sample}"))
@@ -125,9 +125,7 @@ class Source:
     @property
     def is_excerpt(self) -> bool:
         """Whether the data is a period of a longer run, as `Recording.between` returns."""
-        return (
-            isinstance(self.data, Recording) and whole_run(self.data).horizon != self.data.horizon
-        )
+        return isinstance(self.data, Events) and whole_run(self.data).horizon != self.data.horizon
 
     @property
     def is_time_series(self) -> bool:
@@ -166,7 +164,7 @@ class Source:
 def _read(data: Any, query: Query) -> Source:
     if query.series or query.offered:
         return _with_event_series(data, query)
-    if isinstance(data, Recording) and not holds_series(data):
+    if isinstance(data, Events) and not holds_series(data):
         return _of_run(data, query)
     query, scope, found = read_frame(data, query)
     return Source(data, query, scope, found, horizon=scope.period if scope.has_times else None)
@@ -202,7 +200,7 @@ def _selected(source: Source) -> Source:
 
 def _log_groups(source: Source) -> tuple[Label, ...]:
     """Return the groups of a log. A model's streams are separate workloads, so it has none."""
-    if source.pooled or (isinstance(source.data, Recording) and not source.data.facts.files):
+    if source.pooled or (isinstance(source.data, Events) and not source.data.facts.files):
         return ()
     groups = [one for one in source.subjects if one.label.noun in {"request", "call"}]
     if len(groups) <= 1 or any(map(_has_nested_calls, groups)):
@@ -227,7 +225,7 @@ def _unknown_stream(source: Source, name: str, known: list[str]) -> UnknownName:
     error = UnknownName.among(source.scope.keys[0], name, known)
     if source.query.series:
         error.add_note("`series` replaces the run's streams, so omit `stream`.")
-    elif isinstance(source.data, Recording) and refers_to_events(source.data, name):
+    elif isinstance(source.data, Events) and refers_to_events(source.data, name):
         error.add_note('To analyse a field of an event, pass `series="EVENT.FIELD"`.')
     elif not source.query.by and _is_service(source.data, name):
         error.add_note(f'{name!r} is a service. Analyse it separately, with `by="service"`.')
@@ -235,7 +233,7 @@ def _unknown_stream(source: Source, name: str, known: list[str]) -> UnknownName:
 
 
 def _is_service(data: object, name: str) -> bool:
-    return isinstance(data, Recording) and not data.calls.filter(service=name).is_empty()
+    return isinstance(data, Events) and not data.calls.filter(service=name).is_empty()
 
 
 # -- Event fields ----------------------------------------------------------------------------------
@@ -244,7 +242,7 @@ def _is_service(data: object, name: str) -> bool:
 def _with_event_series(run: Any, query: Query) -> Source:
     """Return the named event fields as the subjects, or as explanations for the run's streams."""
     names = list(dict.fromkeys(query.series or query.offered))
-    if not isinstance(run, Recording):
+    if not isinstance(run, Events):
         raise ValueError(  # noqa: TRY004  (the data is valid, but not with this argument)
             f"series={names[0]!r} names an event field, which requires a recording. "
             "For a dataframe, pass `column=` or `stream=`."
@@ -268,7 +266,7 @@ def _with_event_series(run: Any, query: Query) -> Source:
 
 
 def _event_subjects(
-    run: Recording, names: Sequence[str], groups: Sequence[str]
+    run: Events, names: Sequence[str], groups: Sequence[str]
 ) -> tuple[list[Subject], list[str]]:
     """Return a subject for each field and group, and the caveats on them."""
     found: list[Subject] = []
@@ -285,7 +283,7 @@ def _event_subjects(
 # -- Recordings ------------------------------------------------------------------------------------
 
 
-def _of_run(run: Recording, query: Query) -> Source:
+def _of_run(run: Events, query: Query) -> Source:
     query, pooled = _with_resolved_names(run, query)
     streams = [*explored_streams(run, [*query.streams, *query.optional]), *pooled]
     if not streams and (reasons := list(cautions_on_journeys(run, streams))):
@@ -329,7 +327,7 @@ def _of_run(run: Recording, query: Query) -> Source:
     return Source(run, query, scope, found, parents=behind, horizon=horizon, pooled=pooled)
 
 
-def _with_resolved_names(run: Recording, query: Query) -> tuple[Query, list[Stream]]:
+def _with_resolved_names(run: Events, query: Query) -> tuple[Query, list[Stream]]:
     """Return the query with the names that results print, and any pooled streams that it names."""
     names = with_all_journeys(run, query.streams)
     if not names or _selects_calls(run, explored_streams(run, names), query.groups):
@@ -342,14 +340,14 @@ def _with_resolved_names(run: Recording, query: Query) -> tuple[Query, list[Stre
     return replace(query, streams=printed), [one for one in found.values() if one.is_pooled]
 
 
-def _selects_calls(run: Recording, streams: Sequence[Stream], groups: Sequence[str]) -> bool:
+def _selects_calls(run: Events, streams: Sequence[Stream], groups: Sequence[str]) -> bool:
     """Return whether the groups ask for the calls that services received, instead of streams."""
     if _CALL_COLUMNS.isdisjoint(groups):
         return False
     return not (streams and all(stream.kind.is_own for stream in streams) and not has_calls(run))
 
 
-def _scope_of(run: Recording, keys: tuple[str, ...], work: Iterable[Items]) -> Scope:
+def _scope_of(run: Events, keys: tuple[str, ...], work: Iterable[Items]) -> Scope:
     first, last = period_of(run)
     if math.isinf(last):  # a SimPy model ran until an infinite timeout ended
         last = max(float(items.start.max()) for items in work)
@@ -362,7 +360,7 @@ def _scope_of(run: Recording, keys: tuple[str, ...], work: Iterable[Items]) -> S
     )
 
 
-def _of_services(run: Recording, query: Query) -> list[Subject]:
+def _of_services(run: Events, query: Query) -> list[Subject]:
     """Return the calls received by each service. Clients count as streams and are excluded."""
     if _is_traced(run) and _CALL_COLUMNS.intersection(query.groups) == {"service"}:
         calls = _received_in_traces(run)
@@ -392,11 +390,11 @@ def _in_excerpt(group: Subject, streams: Sequence[Stream]) -> Subject:
     return replace(group, whole=replace(group.all_work, lacks_earlier=lacks, run_goes_on=goes_on))
 
 
-def _is_traced(run: Recording) -> bool:
+def _is_traced(run: Events) -> bool:
     return bool(run.facts.files and has_calls(run) and run.calls["parent"].count())
 
 
-def _received_in_traces(run: Recording) -> pl.DataFrame:
+def _received_in_traces(run: Events) -> pl.DataFrame:
     """Return the calls that `lab.investigate` judges.
 
     They include those to a database without spans, but not a consumer's polls of an empty queue.
@@ -417,7 +415,7 @@ def _without_partial_outcomes(subject: Subject) -> Subject:
     return replace(subject, label=subject.label._replace(has_outcomes=False), work=work, whole=None)
 
 
-def _subdivided(run: Recording, streams: Sequence[Stream], query: Query) -> list[Subject]:
+def _subdivided(run: Events, streams: Sequence[Stream], query: Query) -> list[Subject]:
     """Split the streams into groups, skipping those that lack a needed column such as `wait`."""
     tables = [(stream, _with_attributes(run, stream.ended, query)) for stream in streams]
     fitting = [(stream, rows) for stream, rows in tables if _has_columns(rows, query)]
@@ -432,7 +430,7 @@ def _has_columns(rows: pl.DataFrame, query: Query) -> bool:
     return {*query.groups, query.column or "duration"} <= set(rows.columns)
 
 
-def _with_attributes(run: Recording, rows: pl.DataFrame, query: Query) -> pl.DataFrame:
+def _with_attributes(run: Events, rows: pl.DataFrame, query: Query) -> pl.DataFrame:
     is_complete = _has_columns(rows, query) or "parent" not in rows.columns
     return rows if is_complete else run.with_attributes(rows)
 

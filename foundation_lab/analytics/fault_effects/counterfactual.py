@@ -24,8 +24,8 @@ from foundation_lab.analytics.fault_effects.reactions import (
 from foundation_lab.analytics.fault_effects.shifts import are_equal_until
 from foundation_lab.analytics.streams.end_to_end import DerivedWork, derived_work
 from foundation_lab.analytics.streams.ledger import Ledger, ledger_of
+from foundation_lab.recording.events import Events
 from foundation_lab.recording.fault_spans import fault_spans
-from foundation_lab.recording.recording import Recording
 from foundation_lab.telemetry.events import agent, fault
 
 if TYPE_CHECKING:
@@ -69,7 +69,7 @@ class Finding(NamedTuple):
 class FaultEffects:
     """Measures the faults of a run on all kinds of work, or on `only` one."""
 
-    def __init__(self, run: Recording, only: str | None = None) -> None:
+    def __init__(self, run: Events, only: str | None = None) -> None:
         spans = fault_spans(run).select("plan", "kind", "service", "start", "end", "open")
         self.faults = [Occurrence(*row) for row in spans.iter_rows()]
         self.ledger = ledger_of(run, only)

@@ -17,16 +17,16 @@ from foundation_lab.recording.calls import compact_calls
 from foundation_lab.recording.remembered import once_per_run
 
 if TYPE_CHECKING:
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
 
 
-def failed_calls(run: Recording, start: float = -math.inf, end: float = math.inf) -> Counter[str]:
+def failed_calls(run: Events, start: float = -math.inf, end: float = math.inf) -> Counter[str]:
     """Return the number of calls to each service that failed in a period."""
     return Counter(_every_failed_call(run).filter(pl.col("time").is_between(start, end))["service"])
 
 
 @once_per_run
-def _every_failed_call(run: Recording) -> pl.DataFrame:
+def _every_failed_call(run: Events) -> pl.DataFrame:
     has_failed = ~pl.col("outcome").cast(pl.String).is_in(["ok", "cancelled"])
     return compact_calls(run, keep=False).filter(has_failed)["time", "service"]
 

@@ -14,7 +14,7 @@ from foundation_lab.recording.traces.failures import calls_with_ids
 from foundation_lab.telemetry.pattern import StoredName
 
 if TYPE_CHECKING:
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
     from foundation_lab.telemetry.event import Event
 
 _REQUEST: Final = pl.col("correlation_id").fill_null("")
@@ -24,7 +24,7 @@ _DECIMALS: Final = 6
 """The start of a call is computed from its end, so it agrees with an event only when rounded."""
 
 
-def reached_servers(run: Recording, event: type[Event], is_counted: pl.Expr) -> int | None:
+def reached_servers(run: Events, event: type[Event], is_counted: pl.Expr) -> int | None:
     """Return how many of some attempts reached a server or a queue.
 
     The others ended before, as at an open breaker or in a cache. An attempt that is still open
@@ -61,7 +61,7 @@ def reached_servers(run: Recording, event: type[Event], is_counted: pl.Expr) -> 
     return len(starts) - in_vain if has_called or len(arrived) else None
 
 
-def answered_by_fallbacks(run: Recording, event: type[Event], is_counted: pl.Expr) -> int | None:
+def answered_by_fallbacks(run: Events, event: type[Event], is_counted: pl.Expr) -> int | None:
     """Return for how many of some failed calls a fallback had an answer.
 
     A fixed value cannot fail. Another substitute has failed if the next call to end failed, and
@@ -94,7 +94,7 @@ def answered_by_fallbacks(run: Recording, event: type[Event], is_counted: pl.Exp
     return len(uses) - uses.filter(has_failed).height
 
 
-def _calls_beside(run: Recording, events: pl.DataFrame) -> pl.DataFrame:
+def _calls_beside(run: Events, events: pl.DataFrame) -> pl.DataFrame:
     """Return the calls of the requests that have some events."""
     ids = events["correlation_id"].unique()
     if ids.has_nulls():
@@ -111,7 +111,7 @@ def _ancestors(calls: pl.DataFrame, inner: pl.DataFrame) -> pl.Series:
     return pl.concat(levels)
 
 
-def _with_arrivals(run: Recording, attempts: pl.DataFrame) -> pl.DataFrame:
+def _with_arrivals(run: Events, attempts: pl.DataFrame) -> pl.DataFrame:
     """Join attempts with the sequence number (`arrival`) of each server call of their request."""
     joined = [
         attempts.join(batch.select(_REQUEST, arrival="sequence"), on="correlation_id")

@@ -9,7 +9,7 @@ from typing import Final, NamedTuple
 import polars as pl
 
 from foundation_lab.analytics.fault_effects import reaction_outcomes as outcomes
-from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.events import Events
 from foundation_lab.telemetry.event import Event
 from foundation_lab.telemetry.events import circuit_breaker, fallback, hedge, queue, retry
 
@@ -55,7 +55,7 @@ class Reaction(_Places):
         return copy
 
 
-def reactions_of(run: Recording) -> dict[str, pl.DataFrame]:
+def reactions_of(run: Events) -> dict[str, pl.DataFrame]:
     """Return `time` and `service_id` of each reaction in a run, by its word."""
     found = {}
     for word, (event, condition) in _REACTIONS.items():
@@ -84,7 +84,7 @@ def added_reactions(
     return added
 
 
-def with_effect(run: Recording, reaction: Reaction, start: float, end: float) -> Reaction:
+def with_effect(run: Events, reaction: Reaction, start: float, end: float) -> Reaction:
     """Return a reaction of a period with its count of `Reaction.effective`."""
     event, condition = _REACTIONS[reaction.word]
     if event not in {fallback.Used, retry.AttemptStart, hedge.Started}:

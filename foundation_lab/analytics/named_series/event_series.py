@@ -22,7 +22,7 @@ from foundation_lab.units.values import NUMBER, SECONDS
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
 
 _IDENTIFIERS: Final = {"sequence", "span_id", "parent_span_id"}
 
@@ -42,7 +42,7 @@ class EventSeries(NamedTuple):
     cautions: tuple[str, ...]
 
 
-def event_series(run: Recording, name: str, by: Sequence[str] = ()) -> EventSeries:
+def event_series(run: Events, name: str, by: Sequence[str] = ()) -> EventSeries:
     """Return the series with a name such as ``gpu.batch.size``.
 
     Raises:
@@ -75,18 +75,18 @@ def event_series(run: Recording, name: str, by: Sequence[str] = ()) -> EventSeri
     return EventSeries(known, unit, (caution,) if missing else ())
 
 
-def find_field(run: Recording, name: str) -> tuple[str, str] | None:
+def find_field(run: Events, name: str) -> tuple[str, str] | None:
     """Return the event and the field that a name refers to, if they were recorded."""
     return next((split for split in _splits(name) if split[1] in _fields(run, split[0])), None)
 
 
-def series_names(run: Recording) -> list[str]:
+def series_names(run: Events) -> list[str]:
     """Return the names of the numeric fields, to suggest in place of an unknown name."""
     events = [*own_work_of(run), *(table.removeprefix(f"{NAMESPACE}.") for table in run.counts)]
     return [name for event in dict.fromkeys(events) for name in _numeric_series(run, event)]
 
 
-def refers_to_events(run: Recording, name: str) -> bool:
+def refers_to_events(run: Events, name: str) -> bool:
     """Return whether a name is, or begins with, that of a recorded event or span."""
     return any(_tables(run, event) for event, _ in _splits(name))
 
@@ -97,7 +97,7 @@ def _splits(name: str) -> list[tuple[str, str]]:
     return [(".".join(parts[:at]), ".".join(parts[at:])) for at in range(len(parts), 0, -1)]
 
 
-def _unknown(run: Recording, name: str) -> UnknownName:
+def _unknown(run: Events, name: str) -> UnknownName:
     if _tables(run, name):
         choices = first_few(map(repr, _numeric_series(run, name)), 5)
         remedy = f"Append a field: {choices}." if choices else "Append the name of a numeric field."
@@ -112,7 +112,7 @@ def _unknown(run: Recording, name: str) -> UnknownName:
     )
 
 
-def _tables(run: Recording, event: str) -> list[str]:
+def _tables(run: Events, event: str) -> list[str]:
     """Return the tables of an event, or else those of the events that end a span of that name."""
     if tables := stored_names(event, run.counts):
         return tables
@@ -120,16 +120,16 @@ def _tables(run: Recording, event: str) -> list[str]:
     return [end for end in ends if end in run.counts and "span_id" in run.schema(end)]
 
 
-def _fields(run: Recording, event: str) -> dict[str, pl.DataType]:
+def _fields(run: Events, event: str) -> dict[str, pl.DataType]:
     fields = (field for table in _tables(run, event) for field in run.schema(table).items())
     return {name: dtype for name, dtype in fields if name not in _IDENTIFIERS}
 
 
-def _numeric_series(run: Recording, event: str) -> list[str]:
+def _numeric_series(run: Events, event: str) -> list[str]:
     return [f"{event}.{name}" for name, dtype in _fields(run, event).items() if dtype.is_numeric()]
 
 
-def _rows(run: Recording, event: str) -> pl.DataFrame:
+def _rows(run: Events, event: str) -> pl.DataFrame:
     if stored_names(event, run.counts):
         return run.frame(event)
     # Only the end of a span has all of its fields. They are dated by its start, as latency is.

@@ -37,7 +37,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
     from foundation_lab.analytics.stats.floats import Numbers
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
 
 OWN_TIME: Final = "own time"
 LOAD: Final = "load"
@@ -87,7 +87,7 @@ class _Resources(NamedTuple):
     job_waits: tuple[Numbers, Numbers]
 
 
-def series_of_services(recording: Recording, grid: Grid, most: int) -> Services:
+def series_of_services(recording: Events, grid: Grid, most: int) -> Services:
     """Return the series of at `most` so many services, those of one subject together."""
     if recording.facts.files:
         return _of_traces(recording, grid, most)
@@ -103,7 +103,7 @@ def series_of_services(recording: Recording, grid: Grid, most: int) -> Services:
     return Services([*series, *_of_network(recording, grid)], len(left_out))
 
 
-def _of_network(recording: Recording, grid: Grid) -> Iterator[Measured]:
+def _of_network(recording: Events, grid: Grid) -> Iterator[Measured]:
     """Yield the series of the messages of agents, if they serve sessions and are no streams."""
     work = {work.kind.name: work for work in work_of(recording)}
     if not {SESSIONS.name, AGENT_MESSAGES.name} <= work.keys():
@@ -116,7 +116,7 @@ def _of_network(recording: Recording, grid: Grid) -> Iterator[Measured]:
     yield Measured(name, LOSSES, SERVICE, SHARE, *grid.means(sent, is_lost))
 
 
-def _read_resources(recording: Recording, grid: Grid, most: int) -> _Resources:
+def _read_resources(recording: Events, grid: Grid, most: int) -> _Resources:
     usage = Usage.of(recording)
     resources, spans, _ = usage.history
     busiest = np.argsort(-np.bincount(spans.resource, minlength=len(resources)), kind="stable")
@@ -148,7 +148,7 @@ def _of_resources(usage: Usage, grid: Grid, chosen: Numbers) -> Iterator[Measure
             yield Measured(name, QUEUE, SERVICE, NUMBER, queue[number].round(9), counts)
 
 
-def _simulated_calls(recording: Recording, resources: _Resources) -> pl.DataFrame:
+def _simulated_calls(recording: Events, resources: _Resources) -> pl.DataFrame:
     """Return the calls of services, with their own time and how they ended."""
     calls = calls_without_clients(recording)
     parents = find_parents(calls)
@@ -179,7 +179,7 @@ def _simulated_calls(recording: Recording, resources: _Resources) -> pl.DataFram
     return pl.concat([rows, denials], how="diagonal")
 
 
-def _own_times(recording: Recording, calls: pl.DataFrame, parents: Numbers) -> pl.Series:
+def _own_times(recording: Events, calls: pl.DataFrame, parents: Numbers) -> pl.Series:
     """Return the time in which each call waited neither for another call nor in a backoff."""
     backoffs = backoffs_within(recording, calls)
     if backoffs.is_empty():
@@ -189,7 +189,7 @@ def _own_times(recording: Recording, calls: pl.DataFrame, parents: Numbers) -> p
     return measure_own_times(times, np.append(parents, callers)).head(len(calls))
 
 
-def _failed_by_agents(recording: Recording, calls: pl.DataFrame) -> pl.Expr:
+def _failed_by_agents(recording: Events, calls: pl.DataFrame) -> pl.Expr:
     """Return whether a call failed because a session of agents did, at the same instant."""
     if not has_failed_sessions(recording):
         return pl.lit(value=False)
@@ -201,13 +201,13 @@ def _failed_by_agents(recording: Recording, calls: pl.DataFrame) -> pl.Expr:
     return pl.col("sequence").is_in(sessions["parent"].implode())
 
 
-def _as_full_calls(recording: Recording, calls: pl.DataFrame) -> pl.DataFrame:
+def _as_full_calls(recording: Events, calls: pl.DataFrame) -> pl.DataFrame:
     """Return compact calls with their real correlation ids, in the schema of `Recording.calls`."""
     ids = columns_at(recording, calls["sequence"], ["correlation_id"])
     return conformed(calls.drop("correlation_id").join(ids, "sequence"), SCHEMA)
 
 
-def _passed_on(recording: Recording, calls: pl.DataFrame) -> pl.Expr:
+def _passed_on(recording: Events, calls: pl.DataFrame) -> pl.Expr:
     """Return whether a call failed because of another service, as a job of a main loop may."""
     if custom_service.Finished.event_name not in recording.counts:
         return pl.lit(value=False)
@@ -219,7 +219,7 @@ def _passed_on(recording: Recording, calls: pl.DataFrame) -> pl.Expr:
     return pl.col("sequence").is_in(foreign["sequence"].implode())
 
 
-def _never_started(recording: Recording) -> pl.Expr:
+def _never_started(recording: Events) -> pl.Expr:
     """Return whether a service answered a call without passing it on, other than from a cache."""
     sequences = [
         recording.frame(StoredName(name), ["sequence"])["sequence"]
@@ -248,7 +248,7 @@ def _of_simulated_calls(
                 yield Measured(name, measure, SERVICE, PER_SECOND, *grid.rates(times.to_numpy()))
 
 
-def _waits_for_slots(recording: Recording, calls: pl.DataFrame, resources: _Resources) -> pl.Series:
+def _waits_for_slots(recording: Events, calls: pl.DataFrame, resources: _Resources) -> pl.Series:
     """Return for each call the time in which it waited for its slot; 0 if it needed none."""
     sequences, durations = calls["sequence"].to_numpy(), calls["duration"].to_numpy()
     releases, holds = resources.holds
@@ -270,7 +270,7 @@ def _waits_for_slots(recording: Recording, calls: pl.DataFrame, resources: _Reso
     return pl.Series(waits, nan_to_null=True)
 
 
-def _of_traces(recording: Recording, grid: Grid, most: int) -> Services:
+def _of_traces(recording: Events, grid: Grid, most: int) -> Services:
     """Return the series of traced services. No span sets a wait for a worker apart."""
     if not recording.calls["parent"].count():
         return Services([], 0)  # in a log, the only calls are the requests

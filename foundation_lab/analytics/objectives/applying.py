@@ -21,17 +21,17 @@ from foundation_lab.units.model_time import has_unit, with_unit
 if TYPE_CHECKING:
     from types import FrameType
 
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
     from foundation_lab.units.clock import Moment
 
 
 def with_objectives(
-    run: Recording,
+    run: Events,
     at_most: Limits | None,
     at_least: Limits | None,
     start: Moment | None,
     until: Moment | None,
-) -> Recording:
+) -> Events:
     """Implement `Recording.with_objectives`."""
     period = _time(run, start, "start"), _time(run, until, "until")
     at_most, at_least = with_limits_on_checks(run, at_most, at_least)
@@ -48,7 +48,7 @@ def with_objectives(
     return judged if model is None else made_by(model, judged)
 
 
-def warn_if_asserted(run: Recording, caller: FrameType) -> None:
+def warn_if_asserted(run: Events, caller: FrameType) -> None:
     """Warn if the caller asserts a recording that misses an objective; ``if run:`` is harmless."""
     line = linecache.getline(caller.f_code.co_filename, caller.f_lineno)
     if re.search(r"(^|[:;])\s*assert\b", line) and not all(
@@ -61,7 +61,7 @@ def warn_if_asserted(run: Recording, caller: FrameType) -> None:
         )
 
 
-def _time(run: Recording, moment: Moment | None, argument: str) -> float | None:
+def _time(run: Events, moment: Moment | None, argument: str) -> float | None:
     if moment is None:
         return None
     time = run.clock.seconds(with_unit(moment, run.facts.time_unit), argument)

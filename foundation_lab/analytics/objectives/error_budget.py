@@ -33,8 +33,8 @@ if TYPE_CHECKING:
     from foundation_lab.analytics.fault_effects.counterfactual import Counterfactual
     from foundation_lab.analytics.fault_effects.episodes import Occurrence
     from foundation_lab.analytics.objectives.verdicts import Verdict
+    from foundation_lab.recording.events import Events
     from foundation_lab.recording.objectives.declaring import Objective
-    from foundation_lab.recording.recording import Recording
 
 DIGITS: Final = 9
 """Shares that are equal to this many digits differ only by rounding."""
@@ -105,7 +105,7 @@ def used_text(bad: float, budget: Budget) -> str:
     return share_text(used) if used <= 1 else f"{100 * used:,.0f} %"
 
 
-def bad_shares(run: Recording, rerun: Recording) -> dict[Objective, float]:
+def bad_shares(run: Events, rerun: Events) -> dict[Objective, float]:
     """Return a rerun's share of bad work, for each objective whose budget the run drew on."""
     shares = {}
     for objective, _, _ in _used_budgets(run):
@@ -117,7 +117,7 @@ def bad_shares(run: Recording, rerun: Recording) -> dict[Objective, float]:
 
 
 def splits_of(
-    run: Recording,
+    run: Events,
     faults: Sequence[Occurrence],
     without_any: Counterfactual,
     without_each: Sequence[Counterfactual],
@@ -141,7 +141,7 @@ def _rounded(share: float) -> float:
     return share if round(share, DIGITS) else 0.0
 
 
-def _used_budgets(run: Recording) -> Iterator[tuple[Objective, Verdict, Budget]]:
+def _used_budgets(run: Events) -> Iterator[tuple[Objective, Verdict, Budget]]:
     for objective, verdict in zip(objectives_in(run.facts), objectives(run), strict=True):
         if (budget := budget_of(verdict)) and budget.bad:
             yield objective, verdict, budget

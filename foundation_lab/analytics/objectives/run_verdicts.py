@@ -38,7 +38,7 @@ if TYPE_CHECKING:
     import polars as pl
 
     from foundation_lab.analytics.objectives.verdicts import Verdict
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
 
 _MOST_CHARGES: Final = 4
 """The faults that one cell lists; a chaos test may have dozens."""
@@ -58,7 +58,7 @@ class VerdictTable(NamedTuple):
     all_met: bool
 
 
-def verdict_table(run: Recording, splits: Mapping[Verdict, Split] = {}) -> VerdictTable | None:
+def verdict_table(run: Events, splits: Mapping[Verdict, Split] = {}) -> VerdictTable | None:
     """Return the verdicts of a run, if it has objectives. `splits` come from reruns."""
     declared = objectives_in(run.facts)
     if not declared:
@@ -124,12 +124,12 @@ def on_directions(
     return [caution for metric, caution in found.items() if metric in {*upper, *lower}]
 
 
-def objective_table(run: Recording) -> pl.DataFrame:
+def objective_table(run: Events) -> pl.DataFrame:
     """Implement `Recording.objective_table`."""
     return frame_of(ObjectiveTable([Setting(run.facts.name, [checks_of(run)])]))
 
 
-def checks_of(run: Recording) -> list[Check]:
+def checks_of(run: Events) -> list[Check]:
     """Return the verdict of a run on each of its objectives."""
     return [check_of(verdict, run.clock) for verdict in objectives(run)]
 
@@ -143,7 +143,7 @@ def check_of(verdict: Verdict, clock: Clock | None = None) -> Check:
     return Check(target, verdict.met, verdict.observed, verdict.undecided, used, bounds)
 
 
-def budget_table(run: Recording, splits: Mapping[Verdict, Split] = {}) -> Table:
+def budget_table(run: Events, splits: Mapping[Verdict, Split] = {}) -> Table:
     """Return a row for the total of each error budget, followed by the rows of its split."""
     rows = []
     for verdict in objectives(run):

@@ -18,10 +18,10 @@ from foundation_lab.analytics.objectives.table import Check, Target, Unit
 from foundation_lab.analytics.streams.account import ONLY_SUCCESSFUL, Client
 from foundation_lab.errors import UnknownName
 from foundation_lab.prose import code
+from foundation_lab.recording.events import Events
 from foundation_lab.recording.objectives import names
 from foundation_lab.recording.objectives.declaring import OF_JOURNEYS, Objective
 from foundation_lab.recording.objectives.stored import objectives_in
-from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.remembered import once_per_run
 from foundation_lab.recording.schema import Facts
 from foundation_lab.recording.time_units import has_unknown_unit
@@ -163,7 +163,7 @@ def period_of(verdict: Verdict, clock: Clock) -> str:
 
 
 @once_per_run
-def objectives(recording: Recording) -> tuple[Verdict, ...]:
+def objectives(recording: Events) -> tuple[Verdict, ...]:
     """Return the verdict on each objective of a recording."""
     meter, (begin, end) = Meter(recording), recording.horizon
 
@@ -198,7 +198,7 @@ def objectives_of_totals(
     return tuple(_verdict(objective, read) for objective in objectives_in(facts))
 
 
-def _observed_quantity(run: Recording, objective: Objective) -> str | msgspec.UnsetType:
+def _observed_quantity(run: Events, objective: Objective) -> str | msgspec.UnsetType:
     """Return the word for the duration that an objective limits, unless that is a latency."""
     if run.facts.entities is not None and names.quantile_of(objective.key) is not None:
         with suppress(UnknownName, Unmeasurable):  # the verdict says so

@@ -23,8 +23,8 @@ from foundation_lab.analytics.overview.wording import card_of
 from foundation_lab.analytics.runs import RUN, Sweep
 from foundation_lab.analytics.streams.end_to_end import explored_streams
 from foundation_lab.charts.drawing.scales import round_step
+from foundation_lab.recording.events import Events
 from foundation_lab.recording.inputs import opens_paths
-from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.time_units import has_unknown_unit
 from foundation_lab.recording.work.kinds import LEADERLESS
 
@@ -112,7 +112,7 @@ def overview(
     return overview_of(data, query)
 
 
-def overview_of_run(run: Recording, clock: Clock | None = None) -> Overview | None:
+def overview_of_run(run: Events, clock: Clock | None = None) -> Overview | None:
     """Return the overview for a run's report, or ``None`` if the run has no work."""
     return overview_of(run, Query(), for_report=True, clock=clock) if _has_work(run) else None
 
@@ -168,7 +168,7 @@ def overview_of(
 
 
 def _has_work(run: object) -> bool:
-    return isinstance(run, Recording) and not holds_series(run) and bool(explored_streams(run))
+    return isinstance(run, Events) and not holds_series(run) and bool(explored_streams(run))
 
 
 class _Checked(NamedTuple):
@@ -193,4 +193,4 @@ def _with_work(source: Source, clock: Clock | None, *, keeps: bool) -> _Checked:
 def _labels(data: Any, survey: Survey[Any]) -> list[Any]:
     if isinstance(data, Mapping):
         return survey.settings[RUN].to_list()
-    return [data.facts.name if isinstance(data, Recording) else "dataframe"]
+    return [data.facts.name if isinstance(data, Events) else "dataframe"]

@@ -34,7 +34,6 @@ if TYPE_CHECKING:
     from foundation_lab.analytics.overview.runs import Run
     from foundation_lab.analytics.stats.floats import Numbers
     from foundation_lab.recording.events import Events
-    from foundation_lab.recording.recording import Recording
 
 OF_RESOURCES: Final = ("utilisation", "mean_wait", "mean_queue")
 OF_STORES: Final = ("mean_item_wait", "mean_level")
@@ -52,7 +51,7 @@ _UNKNOWN: Final = Level(np.zeros(1), np.full(1, np.nan))
 
 
 def component_tracks(
-    run: Recording, edges: Numbers, limits: Limits, *, with_resources: bool
+    run: Events, edges: Numbers, limits: Limits, *, with_resources: bool
 ) -> list[Track]:
     """Return the tracks of all but the streams."""
     resources, slots = _resources(run, edges, limits) if with_resources else ([], {})
@@ -80,7 +79,7 @@ def without_idle_balancers(runs: Sequence[Run]) -> list[Run]:
 
 
 def _resources(
-    run: Recording, edges: Numbers, limits: Limits
+    run: Events, edges: Numbers, limits: Limits
 ) -> tuple[list[Track], dict[str, list[Level]]]:
     """Return the resources of `resource_usage`, and the capacities of each set's replicas."""
     usage = replace(Usage.of(run), first=float(edges[0]), last=float(edges[-1]))

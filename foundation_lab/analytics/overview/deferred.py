@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, Final
 from weakref import WeakSet, ref
 
 from foundation_lab.analytics.overview.api import overview_of_runs
-from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.events import Events
 from foundation_lab.recording.retention import Snapshots
 
 if TYPE_CHECKING:
@@ -27,8 +27,8 @@ class DeferredOverview:
     def __init__(self, runs: Mapping[str, Any]) -> None:
         _release_dropped_runs()
         self._overview: Overview | None = None
-        self._runs: dict[str, tuple[ref[Recording], Recording]] = {}
-        if all(isinstance(run, Recording) and run._in_memory for run in runs.values()):
+        self._runs: dict[str, tuple[ref[Events], Events]] = {}
+        if all(isinstance(run, Events) and run._in_memory for run in runs.values()):
             for name, run in runs.items():
                 self._runs[name] = ref(run), type(run)(run._parts, run.facts)
             _WAITING.add(self)
@@ -61,7 +61,7 @@ def _release_dropped_runs() -> None:
 Snapshots.releases.append(_release_dropped_runs)
 
 
-def _fastest(original: ref[Recording], bare: Recording) -> Recording:
+def _fastest(original: ref[Events], bare: Events) -> Events:
     """Return the original run, with its derived tables, unless it is gone or has been changed."""
     run = original()
     return run if run is not None and run.facts is bare.facts else bare

@@ -9,9 +9,9 @@ import polars as pl
 
 from foundation_lab.charts.drawing.incidents import MAX_BANDS
 from foundation_lab.prose import code
+from foundation_lab.recording.events import Events
 from foundation_lab.recording.fault_names import name_faults
 from foundation_lab.recording.fault_spans import fault_spans
-from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.sessions.absences import absences
 from foundation_lab.recording.spans import down_spans, merge_spans
 
@@ -61,7 +61,7 @@ def period_text(start: float, end: float, write: Formatter) -> str:
     return write.time(start) if write.time(start) == write.time(end) else write.span(start, end)
 
 
-def _with_downtime(run: Recording) -> pl.DataFrame:
+def _with_downtime(run: Events) -> pl.DataFrame:
     """Return the faults. A crash takes no time, so it is extended until its target is back."""
     of_agents = absences(run).select("start", pl.col("end").fill_null(math.inf), service="agent")
     every = pl.concat([down_spans(run), of_agents], how="diagonal_relaxed")
@@ -75,7 +75,7 @@ def _with_downtime(run: Recording) -> pl.DataFrame:
 def lanes_in(source: Source) -> Iterator[Lane]:
     """Yield the faults of one run."""
     backdrop = source.scope.backdrop
-    if not isinstance(source.data, Recording) or backdrop is None or not backdrop.injected:
+    if not isinstance(source.data, Events) or backdrop is None or not backdrop.injected:
         return
     (first, last), write = source.scope.period, source.scope.write
     faults = _with_downtime(source.data).filter(pl.col("start") <= last, pl.col("end") >= first)

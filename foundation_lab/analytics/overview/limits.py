@@ -13,10 +13,10 @@ from foundation_lab.measures.measure import measure
 from foundation_lab.measures.metrics import QUANTILES, success_within
 from foundation_lab.measures.open_figures import column_of
 from foundation_lab.measures.study import Study
+from foundation_lab.recording.events import Events
 from foundation_lab.recording.objectives import names
 from foundation_lab.recording.objectives.declaring import Objective
 from foundation_lab.recording.objectives.stored import objectives_in
-from foundation_lab.recording.recording import Recording
 from foundation_lab.units.values import SHARE
 
 if TYPE_CHECKING:
@@ -102,7 +102,7 @@ class Limits:
 
     def __init__(self, source: Source) -> None:
         self._source, data = source, source.data
-        self._run = data if isinstance(data, Recording) and objectives_in(data.facts) else None
+        self._run = data if isinstance(data, Events) and objectives_in(data.facts) else None
         self.verdicts = () if self._run is None else verdicts_of(self._run)
 
     def of_stream(self, subject: Subject) -> list[Limit]:

@@ -22,8 +22,8 @@ from foundation_lab.analytics.usage.reading import is_too_large
 from foundation_lab.measures.periods import windows_between
 from foundation_lab.measures.study import Replicate, Study
 from foundation_lab.recording.entities.counts import process_counts
+from foundation_lab.recording.events import Events
 from foundation_lab.recording.in_code import code_by_digest, code_for
-from foundation_lab.recording.recording import Recording
 
 if TYPE_CHECKING:
     from foundation_lab.analytics.explore.source import Source
@@ -43,11 +43,11 @@ def observe_run(
     """Examine a run whose windows begin at `origin`. That of a sweep is one of so many `runs`."""
     (number, edges), limits = _edges(source.scope, origin, windows), Limits(source)
     code = None
-    if isinstance(source.data, Recording) and runs is None:
+    if isinstance(source.data, Events) and runs is None:
         code = code_by_digest(source.data) if for_report else code_for(source.data)
     tracks = list(stream_tracks(source, edges, limits, code))
     run = Run(None, source.scope, number, edges, tracks, limits.verdicts, [], {}, [], [])
-    if isinstance(recording := source.data, Recording):
+    if isinstance(recording := source.data, Events):
         problems, verdicts = problems_of(recording.facts), verdict_table(recording)
         if omits := for_report and is_too_large(recording):
             problems.append("resources are left out of the overview of so large a run")

@@ -15,7 +15,7 @@ from foundation_lab.analytics.overview.limits import Limit, Limits
 from foundation_lab.charts.drawing.marks import Request
 from foundation_lab.charts.request_ids import KIND, tooltips_of
 from foundation_lab.measures.items import ROUNDING, State
-from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.events import Events
 from foundation_lab.recording.texts.redaction import shown_error, shown_errors
 
 if TYPE_CHECKING:
@@ -157,7 +157,7 @@ def _failures(subject: Subject, rows: pl.DataFrame, data: object) -> list[Failur
         return found
     failed = rows.filter(pl.col("outcome").cast(pl.String).ne_missing("ok"))
     errors = failed["error"].cast(pl.String)
-    if isinstance(data, Recording):  # a message may quote a secret
+    if isinstance(data, Events):  # a message may quote a secret
         errors = shown_errors(errors, data.facts)
     else:
         errors = errors.map_elements(shown_error, pl.String)

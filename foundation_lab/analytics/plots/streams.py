@@ -32,13 +32,13 @@ from foundation_lab.units.values import SECONDS, SHARE
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
 
 _TELLING: Final = ("failures", "errors", "losses", "refusals", "latency", "own time")
 """The measures of which a title states the peak: the first that is not 0 throughout."""
 
 
-def work_of_streams(run: Recording) -> tuple[pl.DataFrame, About] | None:
+def work_of_streams(run: Events) -> tuple[pl.DataFrame, About] | None:
     """Return the ended work of each stream, if a simulation has several kinds of work.
 
     The rows of its main work would then leave out its queues or its agents.
@@ -50,7 +50,7 @@ def work_of_streams(run: Recording) -> tuple[pl.DataFrame, About] | None:
     return _durations(run, streams)
 
 
-def series_named(run: Recording, name: str, by: Sequence[str]) -> tuple[pl.DataFrame, About]:
+def series_named(run: Events, name: str, by: Sequence[str]) -> tuple[pl.DataFrame, About]:
     """Return the series of a stream or a service, the one series with a name, or an event field.
 
     Raises:
@@ -82,7 +82,7 @@ def series_named(run: Recording, name: str, by: Sequence[str]) -> tuple[pl.DataF
 
 
 def field_of_runs(
-    runs: Mapping[Any, Recording], name: str, by: Sequence[str]
+    runs: Mapping[Any, Events], name: str, by: Sequence[str]
 ) -> tuple[pl.DataFrame, About]:
     """Return the samples of an event field in several runs, by the time since each one's start."""
     fields = {str(key): _field(run, name, by) for key, run in runs.items()}
@@ -102,7 +102,7 @@ def field_of_runs(
     return pl.concat(parts, how="vertical_relaxed"), about
 
 
-def _durations(run: Recording, streams: Sequence[Stream]) -> tuple[pl.DataFrame, About]:
+def _durations(run: Events, streams: Sequence[Stream]) -> tuple[pl.DataFrame, About]:
     in_model_time = has_unknown_unit(run)
     names = [stream_words(each.kind, None if each.is_pooled else each.group) for each in streams]
     rows = pl.concat(
@@ -134,7 +134,7 @@ def _with_ids(stream: Stream) -> pl.DataFrame:
     )
 
 
-def _field(run: Recording, name: str, by: Sequence[str]) -> tuple[pl.DataFrame, About]:
+def _field(run: Events, name: str, by: Sequence[str]) -> tuple[pl.DataFrame, About]:
     series, in_model_time = event_series(run, name, by), has_unknown_unit(run)
     return series.rows, About(
         "calls",
@@ -149,7 +149,7 @@ def _field(run: Recording, name: str, by: Sequence[str]) -> tuple[pl.DataFrame, 
     )
 
 
-def _peak(rows: pl.DataFrame, run: Recording) -> tuple[str, ...]:
+def _peak(rows: pl.DataFrame, run: Events) -> tuple[str, ...]:
     """Return a sentence on the highest value of the most telling measure, if there is one."""
     for measure in _TELLING:
         if len(own := rows.filter(pl.col("value") > 0, measure=measure)):

@@ -20,7 +20,7 @@ from foundation_lab.charts.shapes.curves import Curve, Panel
 from foundation_lab.charts.shapes.lines import lines
 from foundation_lab.charts.shapes.scale import floats
 from foundation_lab.charts.shapes.time import Time
-from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.events import Events
 from foundation_lab.recording.time_units import has_unknown_unit
 from foundation_lab.units.formatting import model_time_text
 from foundation_lab.units.values import NUMBER, SECONDS, SHARE
@@ -39,7 +39,7 @@ _PANELS: Final = {
 
 
 def utilisation(
-    recording: Recording,
+    recording: Events,
     *,
     window: float | str | timedelta | None = None,
     wall_clock: bool | None = None,
@@ -64,13 +64,13 @@ def utilisation(
     return _chart(recording, window, wall_clock=wall_clock, has_all_panels=True)
 
 
-def utilisation_in_report(recording: Recording, *, wall_clock: bool | None = None) -> Chart:
+def utilisation_in_report(recording: Events, *, wall_clock: bool | None = None) -> Chart:
     """Return `utilisation` without the panels in which every value is 0 or unknown."""
     return _chart(recording, None, wall_clock=wall_clock, has_all_panels=False)
 
 
 def _chart(
-    recording: Recording,
+    recording: Events,
     window: float | str | timedelta | None,
     *,
     wall_clock: bool | None,

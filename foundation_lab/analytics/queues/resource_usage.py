@@ -34,10 +34,10 @@ from foundation_lab.analytics.usage.statistics import (
 )
 from foundation_lab.prose import Note
 from foundation_lab.recording.dataframes import backdrop_of, in_seconds
+from foundation_lab.recording.events import Events
 from foundation_lab.recording.excerpt import whole_run
 from foundation_lab.recording.inputs import opens_paths
 from foundation_lab.recording.missing_data import gaps_in
-from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.time_units import CLOCK_UNIT, has_unknown_unit
 from foundation_lab.telemetry.pattern import StoredName
 from foundation_lab.telemetry.store_facts import POOL
@@ -411,7 +411,7 @@ def _on_bottleneck(usage: Usage) -> list[str]:
 
 
 def _is_in_model_time(source: object) -> bool:
-    if isinstance(source, Recording):
+    if isinstance(source, Events):
         return has_unknown_unit(source)
     if isinstance(source, pl.LazyFrame):
         return CLOCK_UNIT not in source.collect_schema()
@@ -437,16 +437,12 @@ def _in_period(
     """
 
     def time_of(name: str, moment: Moment) -> float:
-        if (
-            not isinstance(source, Recording)
-            or has_unknown_unit(source)
-            or isinstance(moment, Real)
-        ):
+        if not isinstance(source, Events) or has_unknown_unit(source) or isinstance(moment, Real):
             return _require_number(name, moment)
         return float(source.clock.seconds(moment, name))
 
     last = math.inf if end is None else time_of("end", end)
-    if isinstance(source, Recording):
+    if isinstance(source, Events):
         usage, begin = Usage.of(source), source.horizon[0]
     else:
         history = history_of_changes(changes)
@@ -465,11 +461,11 @@ def _in_period(
 
 def _changes(source: Any, groups: list[str]) -> tuple[pl.DataFrame, Callable[[pl.DataFrame], Any]]:
     columns = [*COLUMNS, *groups]
-    if isinstance(source, Recording):
+    if isinstance(source, Events):
         source = whole_run(source)
         changes = source.frame(StoredName(EVENT), [name for name in columns if name != "priority"])
         source = _with_priorities(changes, source) if "priority" in groups else changes
-    elif isinstance(source, Sequence) and source and isinstance(source[0], Recording):
+    elif isinstance(source, Sequence) and source and isinstance(source[0], Events):
         raise TypeError(
             "Expected a single recording, got a sequence of recordings. Select one, such as "
             "runs[0]."
@@ -481,7 +477,7 @@ def _changes(source: Any, groups: list[str]) -> tuple[pl.DataFrame, Callable[[pl
     return frame.with_columns(lengths).select(columns).with_columns(texts), back
 
 
-def _with_priorities(changes: pl.DataFrame, recording: Recording) -> pl.DataFrame:
+def _with_priorities(changes: pl.DataFrame, recording: Events) -> pl.DataFrame:
     if _PRIORITIES not in recording.counts and not changes.is_empty():
         raise ValueError(
             "by='priority' requires requests with numeric priorities, but this recording has "

@@ -40,8 +40,8 @@ from foundation_lab.analytics.subjects import unmixed
 from foundation_lab.documents.blocks import Block, Paragraph
 from foundation_lab.documents.html import for_notebook
 from foundation_lab.prose import Note, statement_of
+from foundation_lab.recording.events import Events
 from foundation_lab.recording.inputs import opens_paths
-from foundation_lab.recording.recording import Recording
 from foundation_lab.units.clock import Moment
 
 if TYPE_CHECKING:
@@ -51,7 +51,7 @@ if TYPE_CHECKING:
     import pandas as pd
     from numpy.typing import NDArray
 
-    Values: TypeAlias = NumberList | pl.Series | pd.Series[Any] | Recording
+    Values: TypeAlias = NumberList | pl.Series | pd.Series[Any] | Events
 
 
 # -- Batch means: intervals from one long run with autocorrelated values ---------------------------
@@ -154,7 +154,7 @@ def finite(argument: str, values: Values) -> NDArray[np.float64]:
     Raises:
         ValueError: A value is null, NaN or infinite.
     """
-    if isinstance(values, Recording):
+    if isinstance(values, Events):
         latencies, _ = values_over_time(Timed.of(unmixed(values), column="duration"), (), values)
         values = latencies.sort("time", maintain_order=True)["value"]
     array = as_floats(argument, values)

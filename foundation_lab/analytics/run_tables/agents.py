@@ -19,7 +19,7 @@ from foundation_lab.recording.time_units import formatter_of
 from foundation_lab.units.values import COUNT, SECONDS, TEXT
 
 if TYPE_CHECKING:
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
 
 SESSIONS: Final = Description(
     "Sessions by protocol",
@@ -45,7 +45,7 @@ _MANY_AGENTS: Final = 200
 """A page shows no more rows than this, so with more agents, those in trouble must come first."""
 
 
-def sessions_table(recording: Recording) -> Table:
+def sessions_table(recording: Events) -> Table:
     """Return the sessions of each protocol. There are no rows if agents only sent messages."""
     found = protocols(recording)
     if not any(each.started or each.completed or each.failed for each in found):
@@ -58,7 +58,7 @@ def sessions_table(recording: Recording) -> Table:
     return tabulate(Protocol, rows, formatter_of(recording), SESSIONS)
 
 
-def agents_table(recording: Recording) -> Table:
+def agents_table(recording: Events) -> Table:
     """Return the sessions and the messages of each agent."""
     if not protocols(recording):
         return Table()
@@ -110,6 +110,6 @@ def _answers(answers: pl.DataFrame) -> pl.DataFrame:
     )
 
 
-def _time_down(recording: Recording) -> pl.DataFrame:
+def _time_down(recording: Events) -> pl.DataFrame:
     seconds = pl.col("end").fill_null(recording.horizon[1]) - pl.col("start")
     return absences(recording).group_by("agent").agg(seconds.sum().alias("downtime"))

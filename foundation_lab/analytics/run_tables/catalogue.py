@@ -32,7 +32,7 @@ from foundation_lab.units.values import COUNT, SECONDS, TEXT
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
 
 MAIN_TABLES: Final = (
     *("objectives", "clients", "routes", "model_resources", "model_stores", "model_processes"),
@@ -58,11 +58,11 @@ class Source(NamedTuple):
     """The title of a table, and the function that computes it."""
 
     title: str
-    compute: Callable[[Recording], Table]
+    compute: Callable[[Events], Table]
 
 
 @once_per_run
-def table_named(recording: Recording, name: str) -> Table:
+def table_named(recording: Events, name: str) -> Table:
     """Return a table on the run's clock. It has no rows if the run has nothing of the kind.
 
     Examples:
@@ -78,20 +78,20 @@ def table_named(recording: Recording, name: str) -> Table:
     return replace(table, name=table.name or _SHEETS.get(name, name))
 
 
-def title_of(recording: Recording, name: str) -> str:
+def title_of(recording: Events, name: str) -> str:
     """Return the title of a table."""
     if name == "clients" and imports.lists_receivers(recording):
         return "Requests by service"
     return _SOURCES[name].title
 
 
-def expression_of(recording: Recording, name: str) -> str:
+def expression_of(recording: Events, name: str) -> str:
     """Return how a user gets a table as a frame, such as ``run.retries``."""
     return f"run.{name}" if hasattr(type(recording), name) else f"run.frame({name!r})"
 
 
 def source_of(
-    entry_type: Any, entries: Callable[[Recording], Sequence[Any]], about: Description | None = None
+    entry_type: Any, entries: Callable[[Events], Sequence[Any]], about: Description | None = None
 ) -> Source:
     """Return the source of a table with a row for each entry, by default as its type describes."""
     title = (about or entry_type.about).title
@@ -120,11 +120,11 @@ PLAIN_SOURCES: Final = {
 """The tables whose dataframes have the same rows and columns."""
 
 
-def _objectives(recording: Recording) -> Table:
+def _objectives(recording: Events) -> Table:
     return table_of_verdicts(objectives(recording), recording.clock)
 
 
-def _clients(recording: Recording) -> Table:
+def _clients(recording: Events) -> Table:
     total, clients = requests_in(recording)
     rows = (*clients, total) if len(clients) > 1 else clients
     table = tabulate(Client, rows, formatter_of(recording))
@@ -137,12 +137,12 @@ def _clients(recording: Recording) -> Table:
     return replace(table, columns=columns)
 
 
-def _periods(recording: Recording) -> Table:
+def _periods(recording: Events) -> Table:
     table = tabulate(periods.Period, periods.periods(recording), formatter_of(recording))
     return table if incidents.faults(recording) else table.without({"fault"})
 
 
-def _timings(recording: Recording) -> Table:
+def _timings(recording: Events) -> Table:
     found, write = timings(recording), formatter_of(recording)
     if not recording.facts.files:
         return tabulate(Timing, found, write)
@@ -150,7 +150,7 @@ def _timings(recording: Recording) -> Table:
     return imports.with_events_in_words(table, recording)
 
 
-def _failures(recording: Recording) -> Table:
+def _failures(recording: Events) -> Table:
     found = failures(recording)
     table = tabulate(Failure, found.groups, formatter_of(recording))
     if recording.facts.files:
@@ -162,7 +162,7 @@ def _failures(recording: Recording) -> Table:
     return replace(table, columns=columns)
 
 
-def _events(recording: Recording) -> Table:
+def _events(recording: Events) -> Table:
     counts = recording.counts
     if recording.facts.files and counts.keys() <= imports.IMPORTED_EVENTS:
         counts = {}

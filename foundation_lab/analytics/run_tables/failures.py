@@ -8,7 +8,7 @@ import msgspec
 import polars as pl
 
 from foundation_lab.analytics.description import Description, Time
-from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.events import Events
 from foundation_lab.recording.remembered import once_per_run
 from foundation_lab.recording.spans import with_service
 from foundation_lab.recording.texts.redaction import shown_errors
@@ -63,7 +63,7 @@ class Failures(msgspec.Struct, frozen=True):
 
 
 @once_per_run
-def failures(recording: Recording) -> Failures:
+def failures(recording: Events) -> Failures:
     """Return the errors of a recording, grouped by event, emitter and name.
 
     Errors are events whose text field ``error`` or ``final_error`` is not null. Imported calls
@@ -89,7 +89,7 @@ def failures(recording: Recording) -> Failures:
     return Failures(groups, rest.height, int(rest["count"].sum()))
 
 
-def _errors(recording: Recording, event: str) -> pl.DataFrame | None:
+def _errors(recording: Events, event: str) -> pl.DataFrame | None:
     """Return the errors in the events of one name; ``None`` if there are none."""
     schema = recording.schema(event)
     field = next((name for name in ERROR_FIELDS if schema.get(name) == pl.String), None)
@@ -108,7 +108,7 @@ def _errors(recording: Recording, event: str) -> pl.DataFrame | None:
     return errors.with_columns(shown_errors(errors["error"], recording.facts), event=pl.lit(event))
 
 
-def _failed_calls(recording: Recording, event: str, field: str) -> pl.DataFrame:
+def _failed_calls(recording: Events, event: str, field: str) -> pl.DataFrame:
     """Return the imported calls that failed; the others may not fit into the memory."""
     has_failed = pl.col("outcome").ne_missing("ok") & pl.col(field).is_not_null()
     rows = recording.lazy_table(event).filter(has_failed).select("sequence", "service", field)

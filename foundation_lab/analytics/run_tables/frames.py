@@ -22,7 +22,7 @@ from foundation_lab.units.values import COUNT, SECONDS, SHARE, TEXT, TIME, OpenF
 
 if TYPE_CHECKING:
     from foundation_lab.documents.table import Table
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
 
 TABLE_OF_A_RUN: Final = "table"
 """The `About.analysis` of these frames."""
@@ -75,13 +75,13 @@ def table_names() -> tuple[str, ...]:
     return tuple(_SOURCES)
 
 
-def frame_named(recording: Recording, name: str) -> pl.DataFrame:
+def frame_named(recording: Events, name: str) -> pl.DataFrame:
     """Return a table as a frame that a notebook shows with its units."""
     title, compute = _SOURCES[name]
     return frame_of_table(recording, name, title, compute(recording))
 
 
-def frame_of_table(recording: Recording, name: str, title: str, table: Table) -> pl.DataFrame:
+def frame_of_table(recording: Events, name: str, title: str, table: Table) -> pl.DataFrame:
     """Return the same for a table with the columns of the one that has this name."""
     names = _NAMES.get(name, {})
     units, columns = {}, []

@@ -18,7 +18,7 @@ from foundation_lab.telemetry.events import model
 if TYPE_CHECKING:
     from foundation_lab.analytics.run_tables.timings import Timing
     from foundation_lab.documents.table import Table
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
 
 _REQUEST: Final = "foundation.request.finished"
 _CALL: Final = "call.finished"
@@ -31,12 +31,12 @@ _OF_FAILURES: Final = {"error", "errors", "failed", "timeout", "rejected", "canc
 """The columns that count a call with an unknown outcome as a success."""
 
 
-def has_outcomes(recording: Recording) -> bool:
+def has_outcomes(recording: Events) -> bool:
     """Return whether all files say which calls failed."""
     return not any(NO_STATUSES in note for note in understood(recording.facts))
 
 
-def lists_receivers(recording: Recording) -> bool:
+def lists_receivers(recording: Events) -> bool:
     """Return whether each request counts for the service that received it, not for a client."""
     return bool(recording.facts.files) and requests_in(recording)[0].in_flight is None
 
@@ -52,7 +52,7 @@ def with_models_once(timings: tuple[Timing, ...]) -> list[Timing]:
     return [each for each in timings if each.service not in models or each.event != _CALL]
 
 
-def with_events_in_words(table: Table, recording: Recording) -> Table:
+def with_events_in_words(table: Table, recording: Events) -> Table:
     """Return a table whose column `event` says what kind of span each row is about."""
     words = {_REQUEST: "requests", _CALL: "calls in requests"}
     if recording.counts.get(_REQUEST, 0) > requests_in(recording)[0].finished:

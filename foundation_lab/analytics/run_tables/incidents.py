@@ -12,8 +12,8 @@ import polars as pl
 from foundation_lab.analytics.alert_causes import alert_causes
 from foundation_lab.analytics.description import Description, Seconds, Time
 from foundation_lab.analytics.run_tables.measures import FAMILIES, tally_of
+from foundation_lab.recording.events import Events
 from foundation_lab.recording.fault_spans import fault_spans
-from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.remembered import once_per_run
 from foundation_lab.recording.spans import alert_spans, down_spans, merge_spans
 from foundation_lab.telemetry import events
@@ -58,7 +58,7 @@ class Service(msgspec.Struct, frozen=True):
 
 
 @once_per_run
-def services(recording: Recording) -> tuple[Service, ...]:
+def services(recording: Events) -> tuple[Service, ...]:
     """Return all services that emitted a start event, in order of their start."""
     key, tally = ["service", "kind"], tally_of(recording)
 
@@ -100,7 +100,7 @@ def of_kind(counts: dict[str, int], kind: str, kinds: list[str]) -> dict[str, in
     return {event: count for event, count in counts.items() if not event.startswith(foreign)}
 
 
-def _own_events(recording: Recording) -> dict[tuple[str, str], dict[str, int]]:
+def _own_events(recording: Events) -> dict[tuple[str, str], dict[str, int]]:
     """Return the numbers of ``foundation.service.*`` events by service name and kind."""
     found: dict[tuple[str, str], dict[str, int]] = {}
     for event in (
@@ -247,7 +247,7 @@ class Notifier(msgspec.Struct, frozen=True):
 
 
 @once_per_run
-def faults(recording: Recording) -> tuple[Fault, ...]:
+def faults(recording: Events) -> tuple[Fault, ...]:
     """Return all occurrences of faults in order of injection."""
     spans = fault_spans(recording).select(*Fault.__struct_fields__)
     return tuple(Fault(**row) for row in spans.iter_rows(named=True))
@@ -284,7 +284,7 @@ def _covered(found: list[Fault]) -> float:
 
 
 @once_per_run
-def alerts(recording: Recording) -> tuple[Alert, ...]:
+def alerts(recording: Events) -> tuple[Alert, ...]:
     """Return all alerts that fired, in order."""
     if events.alert.Firing.event_name not in recording.counts:
         return ()
@@ -311,7 +311,7 @@ def alerts(recording: Recording) -> tuple[Alert, ...]:
 
 
 @once_per_run
-def notifiers(recording: Recording) -> tuple[Notifier, ...]:
+def notifiers(recording: Events) -> tuple[Notifier, ...]:
     """Return the notifiers in the order of their names."""
     accepted = (
         recording.frame(events.alert.Notified, ["notifier", "delivered"])
@@ -330,7 +330,7 @@ def notifiers(recording: Recording) -> tuple[Notifier, ...]:
     return tuple(found)
 
 
-def _by_alert(recording: Recording) -> pl.DataFrame:
+def _by_alert(recording: Events) -> pl.DataFrame:
     """Return the numbers of notifications about each alert, by whether they were delivered."""
     own = recording.frame(events.alert.Notified, ["alert_id", "delivered"])
     others = (

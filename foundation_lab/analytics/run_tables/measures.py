@@ -26,7 +26,7 @@ from foundation_lab.telemetry.event import subject_of
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
     from foundation_lab.telemetry.event import Event
 
 
@@ -58,7 +58,7 @@ class ServiceSummary(msgspec.Struct, frozen=True):
     """The name of the service."""
 
     @classmethod
-    def others(cls, recording: Recording, names: list[str]) -> Others:  # noqa: ARG003
+    def others(cls, recording: Events, names: list[str]) -> Others:  # noqa: ARG003
         """Return the fields declared with `other`, by name of the service.
 
         `names` are the services that emitted events of their family. Further ones may be added.
@@ -67,18 +67,18 @@ class ServiceSummary(msgspec.Struct, frozen=True):
 
 
 @once_per_run
-def tally_of(recording: Recording) -> Tally:
+def tally_of(recording: Events) -> Tally:
     """Return the number of events by service."""
     return Tally(recording)
 
 
-def summaries(recording: Recording, cls: type[T]) -> tuple[T, ...]:
+def summaries(recording: Events, cls: type[T]) -> tuple[T, ...]:
     """Return the summary of each service of a kind, in order of the first event."""
     return cast("tuple[T, ...]", _summaries(recording, cls))
 
 
 @once_per_run
-def _summaries(recording: Recording, cls: type[ServiceSummary]) -> tuple[ServiceSummary, ...]:
+def _summaries(recording: Events, cls: type[ServiceSummary]) -> tuple[ServiceSummary, ...]:
     kind, tally = cls.about.kind, tally_of(recording)
     measures: dict[str, _Measure] = {
         field.name: field.default_factory
@@ -240,7 +240,7 @@ class _Rows:
     """
 
     def __init__(
-        self, recording: Recording, tally: Tally, measures: tuple[_Measure, ...], by: str | None
+        self, recording: Events, tally: Tally, measures: tuple[_Measure, ...], by: str | None
     ) -> None:
         self.recording = recording
         self.tally = tally

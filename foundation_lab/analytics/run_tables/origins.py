@@ -15,7 +15,7 @@ from foundation_lab.recording.work.kinds import MESSAGES, Work, work_named
 from foundation_lab.units.values import COUNT, SHARE, TEXT, TIME
 
 if TYPE_CHECKING:
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
 
 _BY_ORIGIN: Final = {
     **dict.fromkeys(("stream", "outcome", "error", "root error", "root service"), TEXT),
@@ -26,7 +26,7 @@ _BY_ORIGIN: Final = {
 }
 
 
-def failures_by_origin(recording: Recording) -> Table:
+def failures_by_origin(recording: Events) -> Table:
     """Return the failed work of each stream, by the error that it traces back to."""
     rows: list[tuple[Any, ...]] = []
     notes = ["Shares are relative to all finished work in the stream."]
@@ -65,7 +65,7 @@ def failures_by_origin(recording: Recording) -> Table:
     return Table.of(_BY_ORIGIN, rows, write=formatter_of(recording), notes=notes)
 
 
-def _works(recording: Recording) -> list[tuple[Work, dict[str, str]]]:
+def _works(recording: Events) -> list[tuple[Work, dict[str, str]]]:
     """Return each kind of work that has streams, with the name of the stream of each group."""
     names: dict[str, dict[str, str]] = {}
     for stream in streams_of(recording):

@@ -28,8 +28,8 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
 
     from foundation_lab.analytics.run_tables.incidents import FaultPlan
+    from foundation_lab.recording.events import Events
     from foundation_lab.recording.objectives.declaring import Objective
-    from foundation_lab.recording.recording import Recording
 
 MOST_SPANS: Final = 4
 """The number of faults and other spans above which they form a single period."""
@@ -71,7 +71,7 @@ class Period(msgspec.Struct, frozen=True):
 
 
 @once_per_run
-def periods(recording: Recording) -> tuple[Period, ...]:
+def periods(recording: Events) -> tuple[Period, ...]:
     """Return the work by stream and period; nothing if the whole run is one period."""
     parts = parts_by_fault(recording) if faults(recording) else _parts_by_workload(recording)
     if len(parts) <= 1:
@@ -79,18 +79,18 @@ def periods(recording: Recording) -> tuple[Period, ...]:
     return measured(recording, parts, lambda part: plain(part.fault_names) or None)
 
 
-def periods_by_fault(recording: Recording) -> tuple[Period, ...]:
+def periods_by_fault(recording: Events) -> tuple[Period, ...]:
     """Return the rows of `Recording.periods`, which only faults divide."""
     return measured(recording, parts_by_fault(recording), attrgetter("label"))
 
 
-def totals(recording: Recording) -> tuple[Period, ...]:
+def totals(recording: Events) -> tuple[Period, ...]:
     """Return the work of each stream over the whole run."""
     return measured(recording, [Part("all", *recording.horizon)], attrgetter("label"))
 
 
 def measured(
-    recording: Recording, parts: Sequence[Part], name_of_faults: Callable[[Part], str | None]
+    recording: Events, parts: Sequence[Part], name_of_faults: Callable[[Part], str | None]
 ) -> tuple[Period, ...]:
     """Return the work of each stream in some parts of a run."""
     edges = [(part.start, part.end) for part in parts]
@@ -135,7 +135,7 @@ class Part(NamedTuple):
         return ", ".join(labels) or None
 
 
-def parts_by_fault(recording: Recording) -> list[Part]:
+def parts_by_fault(recording: Events) -> list[Part]:
     """Return the parts into which the faults divide a run."""
     plans = fault_plans(faults(recording))
     parts = []
@@ -148,7 +148,7 @@ def parts_by_fault(recording: Recording) -> list[Part]:
     return parts or [Part("during" if plans else "all", *recording.horizon, plans)]
 
 
-def _parts_by_workload(recording: Recording) -> list[Part]:
+def _parts_by_workload(recording: Events) -> list[Part]:
     """Return the parts into which short workloads and objectives divide a run, if they do."""
     spans = _short_workloads(recording)
     spans += _of_objectives(objectives_in(recording.facts), spans, *recording.horizon)
@@ -181,7 +181,7 @@ def _of_objectives(
     return [_Span("objective", *times) for times in sorted(wanted - known)]
 
 
-def _short_workloads(recording: Recording) -> list[_Span]:
+def _short_workloads(recording: Events) -> list[_Span]:
     """Return the simulated clients that were active for less than half as long as another one."""
     if recording.facts.files:
         return []

@@ -22,7 +22,7 @@ from foundation_lab.recording.work.kinds import SESSIONS, work_named
 from foundation_lab.telemetry import events
 
 if TYPE_CHECKING:
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
     from foundation_lab.telemetry.event import Event
 
 
@@ -71,7 +71,7 @@ class Protocol(msgspec.Struct, frozen=True):
 
 
 @once_per_run
-def protocols(recording: Recording) -> tuple[Protocol, ...]:
+def protocols(recording: Events) -> tuple[Protocol, ...]:
     """Return the sessions of each protocol, in order of the first session."""
     signs: tuple[type[Event], ...] = (*_EVENTS, _C.PeerStarted)
     if not any(event.event_name in recording.counts for event in signs):
@@ -128,7 +128,7 @@ _EVENTS: tuple[type[Event], ...] = (
 
 
 def _with_uncoordinated(
-    recording: Recording, of: dict[type[Event], pl.DataFrame]
+    recording: Events, of: dict[type[Event], pl.DataFrame]
 ) -> dict[type[Event], pl.DataFrame]:
     """Return the events with the sessions that have no coordinator, and with their messages."""
     if not has_peer_sessions(recording):
@@ -152,12 +152,12 @@ def _with_uncoordinated(
     return of | added
 
 
-def _names(recording: Recording) -> pl.DataFrame:
+def _names(recording: Events) -> pl.DataFrame:
     started = recording.frame(_C.Started, ["session_id", "protocol"])
     return started.unique("session_id", keep="first", maintain_order=True)
 
 
-def _with_protocol(recording: Recording, event: type[Event], names: pl.DataFrame) -> pl.DataFrame:
+def _with_protocol(recording: Events, event: type[Event], names: pl.DataFrame) -> pl.DataFrame:
     frame = recording.frame(event)
     if "protocol" in frame.columns:
         return frame

@@ -15,7 +15,7 @@ from foundation_lab.measures.items import Items
 from foundation_lab.measures.measure import measure
 from foundation_lab.measures.metrics import LATENCIES
 from foundation_lab.measures.study import Study
-from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.events import Events
 from foundation_lab.recording.remembered import once_per_run
 from foundation_lab.recording.traces.attributes import imported_requests
 from foundation_lab.telemetry import events
@@ -59,7 +59,7 @@ class Route(msgspec.Struct, frozen=True):
 
 
 @once_per_run
-def routes(recording: Recording) -> tuple[Route, ...]:
+def routes(recording: Events) -> tuple[Route, ...]:
     """Return the routes, the one with the largest share of all time or of all failures first."""
     rows = _requests(recording)
     if not rows["route"].count():
@@ -93,7 +93,7 @@ def _items(durations: pl.Series, is_failed: pl.Series) -> Items:
     return Items.finished(np.zeros(len(durations)), durations.to_numpy(), is_failed.to_numpy())
 
 
-def _requests(recording: Recording) -> pl.DataFrame:
+def _requests(recording: Events) -> pl.DataFrame:
     """Return route, service, outcome and duration of each request."""
     if recording.facts.files:
         return imported_requests(recording)
@@ -102,7 +102,7 @@ def _requests(recording: Recording) -> pl.DataFrame:
     return served.rename({"endpoint": "route", "service_id": "service"})
 
 
-def _with_waiting_time(rows: pl.DataFrame, recording: Recording) -> tuple[pl.DataFrame, float]:
+def _with_waiting_time(rows: pl.DataFrame, recording: Events) -> tuple[pl.DataFrame, float]:
     """Return the rows with the nanoseconds that each adds to its route, and those of all requests.
 
     In whole nanoseconds, a sum does not depend on the order of the additions.

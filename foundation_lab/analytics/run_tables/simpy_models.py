@@ -15,8 +15,8 @@ from foundation_lab.analytics.usage.history import OF_SIMPY
 from foundation_lab.recording.entities.counts import process_counts
 from foundation_lab.recording.entities.processes import is_recursive_call
 from foundation_lab.recording.entities.tables import processes_of
+from foundation_lab.recording.events import Events
 from foundation_lab.recording.excerpt import whole_run
-from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.remembered import once_per_run
 from foundation_lab.telemetry.events.simpy import ProcessChanged, ProcessWaited, ResourceChanged
 from foundation_lab.telemetry.store_facts import POOL, QUEUE
@@ -135,7 +135,7 @@ class ModelProcess(msgspec.Struct, frozen=True):
 
 
 @once_per_run
-def model_resources(recording: Recording) -> tuple[ModelResource, ...]:
+def model_resources(recording: Events) -> tuple[ModelResource, ...]:
     """Return the resources, the one with the longest mean queue first.
 
     Those whose requests are unknown are left out.
@@ -150,14 +150,14 @@ def model_resources(recording: Recording) -> tuple[ModelResource, ...]:
     return msgspec.convert(rows, tuple[ModelResource, ...])
 
 
-def model_stores(recording: Recording) -> tuple[ModelStore, ...]:
+def model_stores(recording: Events) -> tuple[ModelStore, ...]:
     """Return the stores whose items were followed."""
     resources = model_resources(recording)
     return tuple(ModelStore(*astuple(each)) for each in resources if each.items is not None)
 
 
 @once_per_run
-def model_processes(recording: Recording) -> tuple[ModelProcess, ...]:
+def model_processes(recording: Events) -> tuple[ModelProcess, ...]:
     """Return the processes by name, in order of their first start, without recursive calls."""
     if ProcessChanged.event_name not in recording.counts:
         return ()
@@ -192,7 +192,7 @@ def model_processes(recording: Recording) -> tuple[ModelProcess, ...]:
     )
 
 
-def _waits_for_events(recording: Recording) -> dict[str, dict[str, Any]]:
+def _waits_for_events(recording: Events) -> dict[str, dict[str, Any]]:
     """Return the figures of the waits for plain events after the warm-up, by name of process."""
     begin, end = recording.horizon
     begin = max(begin, recording.facts.warm_up or begin)

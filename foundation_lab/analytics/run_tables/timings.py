@@ -16,7 +16,7 @@ from foundation_lab.recording.work.custom_events import outcomes_by_word
 from foundation_lab.telemetry import events
 
 if TYPE_CHECKING:
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
 
 WITH_OWN_TABLES = (
     "foundation.request.",
@@ -47,7 +47,7 @@ class Timing(msgspec.Struct, frozen=True):
 
 
 @once_per_run
-def timings(recording: Recording) -> tuple[Timing, ...]:
+def timings(recording: Events) -> tuple[Timing, ...]:
     """Return the durations by service and event, read one event at a time to save memory."""
     # An imported request is the span of the service that received it, not that of a client.
     received = events.request.Finished.event_name if recording.facts.files else None
@@ -61,7 +61,7 @@ def timings(recording: Recording) -> tuple[Timing, ...]:
     return tuple(sorted(found, key=lambda timing: (timing.service, timing.event)))
 
 
-def _durations(recording: Recording, event: str) -> pl.DataFrame:
+def _durations(recording: Events, event: str) -> pl.DataFrame:
     """Return the service and the duration of the events that state no failure."""
     schema = recording.schema(event)
     signs = [name for name in ("outcome", "error") if schema.get(name) == pl.String][:1]

@@ -8,7 +8,7 @@ import polars as pl
 
 from foundation_lab.analytics.calls.model_calls import model_calls_of, usage_of
 from foundation_lab.documents.table import Column, Table
-from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.events import Events
 from foundation_lab.telemetry.events import model
 from foundation_lab.units.formatting import count_text
 from foundation_lab.units.values import COUNT, NUMBER, TEXT
@@ -34,7 +34,7 @@ _IS_REFUSED: Final = (pl.col("outcome") != "ok") & (
 """Whether the provider answered 429. A span may have only the exception that the SDK raised."""
 
 
-def tokens_table(recording: Recording) -> Table:
+def tokens_table(recording: Events) -> Table:
     """Return the calls and the tokens by agent and model."""
     if model.Call.event_name not in recording.counts:
         return Table()
@@ -56,7 +56,7 @@ def tokens_table(recording: Recording) -> Table:
     return Table(columns, notes=["each attempt counts as a call"])
 
 
-def failed_calls(recording: Recording) -> str | None:
+def failed_calls(recording: Events) -> str | None:
     """Return a clause on the calls of models that failed, if any did."""
     if model.Call.event_name not in recording.counts:
         return None

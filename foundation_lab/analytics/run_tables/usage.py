@@ -11,7 +11,7 @@ from foundation_lab.analytics.streams.backlog import is_backlog_in_queue
 from foundation_lab.analytics.usage.history import OF_SIMPY
 from foundation_lab.analytics.usage.reading import usage_rows
 from foundation_lab.analytics.usage.service_slots import most_open_requests
-from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.events import Events
 from foundation_lab.recording.remembered import once_per_run
 from foundation_lab.telemetry.store_facts import QUEUE
 
@@ -44,19 +44,19 @@ class ServiceUsage(msgspec.Struct, frozen=True):
 
 
 @once_per_run
-def service_usage(recording: Recording) -> tuple[ServiceUsage, ...]:
+def service_usage(recording: Events) -> tuple[ServiceUsage, ...]:
     """Return the services that got a request, the one with the longest mean queue first."""
     rows = [row for row in by_queue(recording) if row["kind"] not in OF_SIMPY and row["requests"]]
     return msgspec.convert(rows, tuple[ServiceUsage, ...])
 
 
-def may_end_with_backlog(recording: Recording) -> bool:
+def may_end_with_backlog(recording: Events) -> bool:
     """Return false if so few requests were open that `service_usage` cannot show a backlog."""
     most = most_open_requests(recording)
     return most is None or is_backlog_in_queue(most, requests=most)
 
 
-def by_queue(recording: Recording) -> list[dict[str, Any]]:
+def by_queue(recording: Events) -> list[dict[str, Any]]:
     """Return the figures of all resources, by descending mean queue and then utilisation."""
 
     def load(row: dict[str, Any]) -> tuple[float, float]:
@@ -67,7 +67,7 @@ def by_queue(recording: Recording) -> list[dict[str, Any]]:
     return sorted(usage_rows(recording), key=load, reverse=True)
 
 
-def usage_by_name(recording: Recording, kind: str, names: list[str]) -> dict[str, dict[str, Any]]:
+def usage_by_name(recording: Events, kind: str, names: list[str]) -> dict[str, dict[str, Any]]:
     """Return the figures of some services of a kind; a figure is missing if it is unknown."""
     found = {row["service"]: row for row in usage_rows(recording) if row["kind"] == kind}
     return {name: found.get(name, {}) for name in names}

@@ -37,16 +37,16 @@ from foundation_lab.units.formatting import (
 if TYPE_CHECKING:
     from collections.abc import Container
 
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
 
 
 @once_per_run
-def bottleneck_of(run: Recording) -> Bottleneck:
+def bottleneck_of(run: Events) -> Bottleneck:
     """Return the resource whose enlargement should save the most waiting."""
     return overview(run)[1]
 
 
-def finding(run: Recording, batched: Container[str] = ()) -> tuple[str, bool]:
+def finding(run: Events, batched: Container[str] = ()) -> tuple[str, bool]:
     """Return the opening sentence for a SimPy model, and whether it reports trouble.
 
     The work that is left at the `batched` resources only waits for the next batch.
@@ -81,7 +81,7 @@ def finding(run: Recording, batched: Container[str] = ()) -> tuple[str, bool]:
     return "; ".join(parts + _other_backlogs(run, batched) + reservation), is_trouble
 
 
-def evidence(run: Recording, batched: Container[str] = ()) -> list[tuple[str, str]]:
+def evidence(run: Events, batched: Container[str] = ()) -> list[tuple[str, str]]:
     """Return what the opening sentence rests on, as headings and sentences."""
     lines = []
     served = _served(run)
@@ -109,7 +109,7 @@ def evidence(run: Recording, batched: Container[str] = ()) -> list[tuple[str, st
     return lines + [("Note", f"{note}.") for note in understood(run.facts)]
 
 
-def among_services(run: Recording) -> str | None:
+def among_services(run: Events) -> str | None:
     """Return the bottleneck of a run in seconds with its figures, or why it is unknown."""
     found = bottleneck_of(run)
     resources: list[ServiceUsage | ModelResource] = [*service_usage(run), *model_resources(run)]
@@ -138,7 +138,7 @@ def among_services(run: Recording) -> str | None:
     return "; ".join([f"{_use(resource)}: {', '.join(parts)}", *_reasons(run)])
 
 
-def basis(run: Recording) -> str:
+def basis(run: Events) -> str:
     """Return the period and the unit of the figures."""
     warm_up = (
         ""
@@ -150,7 +150,7 @@ def basis(run: Recording) -> str:
     ) + f" {OWN_UNIT}" * (not run.facts.time_unit)
 
 
-def _served(run: Recording) -> list[ModelResource]:
+def _served(run: Events) -> list[ModelResource]:
     """Return those at which work waits to be served; a container only if it is the bottleneck."""
     return [
         each
@@ -159,7 +159,7 @@ def _served(run: Recording) -> list[ModelResource]:
     ]
 
 
-def _reasons(run: Recording) -> list[str]:
+def _reasons(run: Events) -> list[str]:
     """Return the clauses that follow the figures of the bottleneck."""
     found = bottleneck_of(run)
     whole = "time in the system"
@@ -169,7 +169,7 @@ def _reasons(run: Recording) -> list[str]:
     return [share, *found.clauses] if found.share else list(found.clauses)
 
 
-def _of_slots(run: Recording) -> str:
+def _of_slots(run: Events) -> str:
     served = _served(run)
     if bottleneck_of(run).resource not in {None, *(each.resource for each in served)}:
         return f"the bottleneck is {among_services(run)}"
@@ -191,7 +191,7 @@ def _of_slots(run: Recording) -> str:
     return "; ".join(parts)
 
 
-def _unseen_blocking(run: Recording) -> list[str]:
+def _unseen_blocking(run: Events) -> list[str]:
     """Return a clause on other queues that are mostly full, and take items without SimPy's puts.
 
     Nothing shows who waits for room in them, so the blame cannot be passed on to them.
@@ -210,7 +210,7 @@ def _unseen_blocking(run: Recording) -> list[str]:
     return [clause] if crowded else []
 
 
-def _other_backlogs(run: Recording, batched: Container[str]) -> list[str]:
+def _other_backlogs(run: Events, batched: Container[str]) -> list[str]:
     """Return a clause on the first store with many items left, unless it is the bottleneck."""
     return [
         f"{count_text(queue.items_left or 0, 'item')} are left in {queue.resource}"
@@ -222,14 +222,14 @@ def _other_backlogs(run: Recording, batched: Container[str]) -> list[str]:
     ][:1]
 
 
-def _on_stores(run: Recording) -> list[tuple[str, str]]:
+def _on_stores(run: Events) -> list[tuple[str, str]]:
     """Return a line on stores whose items a recording of an earlier version has not followed."""
     if all(each.items is not None for each in model_resources(run) if each.kind == "store"):
         return []
     return [("Stores", "Wait times refer to get() calls; record the model again for its items.")]
 
 
-def _reservation(run: Recording) -> list[str]:
+def _reservation(run: Events) -> list[str]:
     """Return a clause on the waits for plain events, if they exceed those at any resource."""
     waiting = [each for each in model_processes(run) if each.mean_event_queue]
     longest = max((each.waiters.mean_queue for each in _served(run)), default=0)
@@ -270,7 +270,7 @@ def _use(resource: ModelResource | ServiceUsage) -> str:
     return f"{resource.resource} ({size}, {share_text(resource.utilisation)} busy)"
 
 
-def _waits(resource: ModelResource, run: Recording) -> str:
+def _waits(resource: ModelResource, run: Events) -> str:
     waiters = resource.waiters
     noun = waiters.noun
     parts = [f"no {noun} was {waiters.served}" if resource.requests else f"no new {noun} arrived"]
@@ -292,7 +292,7 @@ def _waits(resource: ModelResource, run: Recording) -> str:
     return ", ".join(parts)
 
 
-def _time(length: float | None, run: Recording, unit: str = "") -> str:
+def _time(length: float | None, run: Events, unit: str = "") -> str:
     is_unknown = not run.facts.time_unit
     return model_time_text(length, in_model_time=is_unknown, unit=unit)
 

@@ -40,7 +40,7 @@ if TYPE_CHECKING:
 
     from foundation_lab.measures.items import Items, Numbers
     from foundation_lab.measures.measure import Figures, Metrics
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
 
 ONLY_SUCCESSFUL: Final = "Latency excludes failed requests."
 SUCCESSES_ONLY: Final = "Throughput is successes per second. Latency excludes failures."
@@ -358,7 +358,7 @@ class Account:
 
 
 @once_per_run
-def requests_in(recording: Recording) -> tuple[Client, tuple[Client, ...]]:
+def requests_in(recording: Events) -> tuple[Client, tuple[Client, ...]]:
     """Return the requests of all clients together, and those of each."""
     if not has_clients(recording):
         begin, end = recording.horizon

@@ -19,7 +19,7 @@ from foundation_lab.recording.work.kinds import JOURNEYS, PROCESSES, Kind
 if TYPE_CHECKING:
     from collections.abc import Collection, Mapping, Sequence
 
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
 
 
 class DerivedWork(NamedTuple):
@@ -40,7 +40,7 @@ class DerivedWork(NamedTuple):
         return self.unrelated.get(group or "", set()) if kind == JOURNEYS else set()
 
 
-def explored_streams(run: Recording, named: Collection[str] = ()) -> list[Stream]:
+def explored_streams(run: Events, named: Collection[str] = ()) -> list[Stream]:
     """Return the streams of a run, including its SimPy processes and its `longer_journeys`.
 
     Other process kinds, journeys and `leaderless_streams` are included only if they are `named`.
@@ -51,7 +51,7 @@ def explored_streams(run: Recording, named: Collection[str] = ()) -> list[Stream
     return [*process_streams(run, named), *usual, *journeys, *of_elections]
 
 
-def leaderless_streams(run: Recording) -> list[Stream]:
+def leaderless_streams(run: Events) -> list[Stream]:
     """Return the time without a leader, if the run has elections and nothing else has its name."""
     kind = kinds.LEADERLESS
     if not kinds.has_elections(run) or kinds.obstacle_to_derived_work(run, kind):
@@ -61,7 +61,7 @@ def leaderless_streams(run: Recording) -> list[Stream]:
     return [Stream(kind.name, kind, kind.name, items_of(kinds.Work(kind, run)), run)]
 
 
-def derived_work(run: Recording) -> DerivedWork:
+def derived_work(run: Events) -> DerivedWork:
     """Return the work that `explored_streams` adds to `streams_of`, the widest kind first."""
     possible = [JOURNEYS] if run.facts.entities is None else kinds.DERIVED.values()
     every = {kind.name: work for kind in possible if (work := _derived(run, kind))}
@@ -90,13 +90,13 @@ def derived_name(kind: Kind, group: str | None, taken: Collection[str]) -> str:
     return f"{group} ({kind.plural})" if group in taken else group
 
 
-def leading_streams(run: Recording) -> list[Stream]:
+def leading_streams(run: Events) -> list[Stream]:
     """Return the entities that a plain SimPy model declares. Results show them first."""
     names = leading_work(run)
     return [stream for stream in streams_of(run) if stream.kind.name in names] if names else []
 
 
-def process_streams(run: Recording, named: Collection[str] = ()) -> list[Stream]:
+def process_streams(run: Events, named: Collection[str] = ()) -> list[Stream]:
     """Return a stream for each process kind that ends repeatedly or is listed in `named`."""
     if run.facts.entities is None or kinds.obstacle_to_derived_work(run, PROCESSES):
         return []
@@ -109,18 +109,18 @@ def process_streams(run: Recording, named: Collection[str] = ()) -> list[Stream]
     return [stream for stream in streams if stream.group in shown or stream.name in named]
 
 
-def journey_streams(run: Recording) -> list[Stream]:
+def journey_streams(run: Events) -> list[Stream]:
     """Return the journeys of each client."""
     streams = _streams_of_kind(run, JOURNEYS).items()
     return [replace(stream, name=kinds.end_to_end_name(group)) for group, stream in streams]
 
 
-def longer_journeys(run: Recording) -> list[Stream]:
+def longer_journeys(run: Events) -> list[Stream]:
     """Return the journey streams that add information beyond their first part."""
     return [stream for stream in journey_streams(run) if _outlasts_response(stream)]
 
 
-def with_all_journeys(run: Recording, names: Sequence[str]) -> tuple[str, ...]:
+def with_all_journeys(run: Events, names: Sequence[str]) -> tuple[str, ...]:
     """Expand ``journeys`` in a list of stream names to the names of all journey streams.
 
     In a SimPy model, it stands for the declared entities.
@@ -139,7 +139,7 @@ def with_all_journeys(run: Recording, names: Sequence[str]) -> tuple[str, ...]:
     return (*(name for name in names if name != JOURNEYS.name), *journeys)
 
 
-def _streams_of_kind(run: Recording, kind: Kind) -> dict[str, Stream]:
+def _streams_of_kind(run: Events, kind: Kind) -> dict[str, Stream]:
     """Return the streams of a derived kind of work, or none if it cannot be derived."""
     if (work := _derived(run, kind)) is None:
         return {}
@@ -147,7 +147,7 @@ def _streams_of_kind(run: Recording, kind: Kind) -> dict[str, Stream]:
     return {group: Stream(group, kind, group, items, run) for group, items in groups}
 
 
-def _derived(run: Recording, kind: Kind) -> kinds.Work | None:
+def _derived(run: Events, kind: Kind) -> kinds.Work | None:
     work = kinds.work_named(run, kind.name)
     return None if work.kind != kind or kinds.obstacle_to_derived_work(run, kind) else work
 
@@ -158,7 +158,7 @@ def _outlasts_response(journeys: Stream) -> bool:
 
 
 @once_per_run
-def _clients_with_longer_journeys(run: Recording) -> frozenset[str]:
+def _clients_with_longer_journeys(run: Events) -> frozenset[str]:
     work = kinds.work_named(run, JOURNEYS.name)
     ended, unfinished = work.ended, work.unfinished
     differs = ended["duration"] > ended["response_time"] + ROUNDING

@@ -13,7 +13,7 @@ from foundation_lab.analytics.streams.ledger import items_of
 from foundation_lab.analytics.subjects import messages_instead, unmixed
 from foundation_lab.measures.items import DECIMALS, State
 from foundation_lab.recording.calls import has_calls
-from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.events import Events
 from foundation_lab.recording.work.kinds import REQUESTS, Work, main_work
 
 if TYPE_CHECKING:
@@ -28,7 +28,7 @@ def rows_with(
     """Return the rows to read a column from. Latency is that of requests, not of nested calls."""
     if client is not None:
         source = of_client(source, client, by, time, column)
-    if column == "duration" and isinstance(source, Recording) and has_calls(source):
+    if column == "duration" and isinstance(source, Events) and has_calls(source):
         return cast("Frame", unmixed(source, by))
     return messages_instead(source, by, column)
 
@@ -46,7 +46,7 @@ def values_over_time(
     if timed.column != "duration" or not {"sequence", "outcome"} <= set(rows.columns):
         return finite_rows(rows, timed.column, groups), timed
     is_ok = rows["outcome"].cast(pl.String).eq_missing("ok")
-    are_failures_chosen = not isinstance(source, Recording) and not is_ok.any()
+    are_failures_chosen = not isinstance(source, Events) and not is_ok.any()
     if not (is_ok.all() or are_failures_chosen or {"outcome", "error"} & set(groups)):
         rows, timed = rows.filter(is_ok), timed.noting("latency excludes failures")
     values = finite_rows(rows, "duration", groups)
@@ -61,7 +61,7 @@ def values_over_time(
 
 def _late(source: object, groups: Sequence[str], client: str | None) -> pl.DataFrame:
     """Return the successes after the end of a run, of which only the stream is known."""
-    if not isinstance(source, Recording):
+    if not isinstance(source, Events):
         return pl.DataFrame()
     work = main_work(source) if client is None else Work(REQUESTS, source)
     if work is None or not set(groups) <= {work.kind.group}:

@@ -12,7 +12,7 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.measures.items import DECIMALS, Items, State
-from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.events import Events
 from foundation_lab.recording.schema import EarlierWork
 from foundation_lab.recording.storage.row_numbers import NO_ROW, codes_of, or_null
 from foundation_lab.recording.work.earlier import earlier_than
@@ -45,10 +45,10 @@ class Ledger(NamedTuple):
         return self._replace(items=items, horizon=horizon)
 
 
-_ITEMS: Final[WeakKeyDictionary[Recording, dict[str, Items]]] = WeakKeyDictionary()
+_ITEMS: Final[WeakKeyDictionary[Events, dict[str, Items]]] = WeakKeyDictionary()
 
 
-def ledger_of(run: Recording, only: str | None = None) -> Ledger:
+def ledger_of(run: Events, only: str | None = None) -> Ledger:
     """Return every kind of work in a run, main kind first, or just the kind named by `only`.
 
     If the run has sessions, agent messages are omitted. They are only a means to an end, and a lost

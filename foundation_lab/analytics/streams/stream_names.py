@@ -14,10 +14,10 @@ from foundation_lab.analytics.streams.streams import Stream, streams_of
 from foundation_lab.recording.work import kinds
 
 if TYPE_CHECKING:
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
 
 
-def find_stream(run: Recording, name: str) -> Stream | None:
+def find_stream(run: Events, name: str) -> Stream | None:
     """Return the stream with a name, or ``None`` if the name is unknown or ambiguous.
 
     A kind of work, such as ``requests`` or a span, pools its streams. If a `service` field splits

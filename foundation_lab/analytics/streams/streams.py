@@ -16,7 +16,7 @@ from foundation_lab.recording.sessions.labels import noun_for
 from foundation_lab.recording.work.kinds import SESSIONS, Kind, Work, work_named
 
 if TYPE_CHECKING:
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
 
 
 @dataclass(frozen=True)
@@ -36,7 +36,7 @@ class Stream:
     kind: Kind
     group: str
     items: Items = field(repr=False)
-    recording: Recording = field(repr=False)
+    recording: Events = field(repr=False)
     is_pooled: bool = False
 
     @property
@@ -64,7 +64,7 @@ class Stream:
         return with_facts_of(self.recording, rows)
 
 
-def streams_of(recording: Recording) -> list[Stream]:
+def streams_of(recording: Events) -> list[Stream]:
     """Return the streams of a recording, with the main kind of work first and sorted by name.
 
     Examples:
@@ -85,7 +85,7 @@ def streams_of(recording: Recording) -> list[Stream]:
     return streams
 
 
-def study_of_run(recording: Recording) -> Study:
+def study_of_run(recording: Events) -> Study:
     """Return the streams of a whole recording, by name, as `measure` takes them."""
     streams = {stream.name: stream.items for stream in streams_of(recording)}
     return Study.of(streams, recording.horizon)

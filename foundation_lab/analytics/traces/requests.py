@@ -26,7 +26,7 @@ from foundation_lab.units.formatting import duration_text
 
 if TYPE_CHECKING:
     from foundation_lab.measures.items import Numbers
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
 
 Row: TypeAlias = dict[str, Any]
 
@@ -83,7 +83,7 @@ class Example(NamedTuple):
         return ", ".join(f"{duration_text(seconds[place])} {place}" for place in named)
 
 
-def examples(recording: Recording, requests: pl.DataFrame) -> list[Example]:
+def examples(recording: Events, requests: pl.DataFrame) -> list[Example]:
     """Return some rows of `Recording.calls` with all that belongs to them, the slowest first."""
     calls = shown_calls(recording, _with_inner_calls(recording, requests))
     backoffs = backoffs_within(recording, calls).with_columns(
@@ -115,7 +115,7 @@ def examples(recording: Recording, requests: pl.DataFrame) -> list[Example]:
 
 
 def examples_of(
-    recording: Recording, requests: pl.DataFrame, *, is_large: bool = False
+    recording: Events, requests: pl.DataFrame, *, is_large: bool = False
 ) -> list[Example | None]:
     """Return `examples` in the order given. Of a large recording, only their events are read."""
     key = ["sequence"]
@@ -160,7 +160,7 @@ def _slowest_first(request: Row) -> tuple[float, int]:
 # -- Calls -----------------------------------------------------------------------------------------
 
 
-def _with_inner_calls(recording: Recording, requests: pl.DataFrame) -> pl.DataFrame:
+def _with_inner_calls(recording: Events, requests: pl.DataFrame) -> pl.DataFrame:
     # Only attributes name peers, so a simulation without them needs no pass over all its calls.
     is_plain = not recording.facts.files and attribute_texts(recording).is_empty()
     calls = recording.calls if is_plain else served_calls(recording)
@@ -171,7 +171,7 @@ def _with_inner_calls(recording: Recording, requests: pl.DataFrame) -> pl.DataFr
     return add_inner_calls(calls.filter(_is_in("sequence", requests["sequence"])), calls)
 
 
-def _with_queues(recording: Recording, calls: pl.DataFrame) -> pl.DataFrame:
+def _with_queues(recording: Events, calls: pl.DataFrame) -> pl.DataFrame:
     """Add `queued_until`: when a backend or server began to work on the call."""
     is_own = _is_in("sequence", calls["sequence"])
     waits = [
@@ -239,7 +239,7 @@ def _place(
     return f"in {name}"
 
 
-def _routes_as_places(recording: Recording, calls: pl.DataFrame) -> dict[int, str | None]:
+def _routes_as_places(recording: Events, calls: pl.DataFrame) -> dict[int, str | None]:
     """Return the routes of calls if there is one service, often named after a file."""
     if recording.calls["service"].n_unique() > 1 or calls["service"].n_unique() > 1:
         return {}
@@ -254,7 +254,7 @@ def _retries(calls: list[Row]) -> _Retries:
     return {(call["parent"], call["start"]) for call in attempts if (call["attempt"] or 0) > 1}
 
 
-def _admissions(recording: Recording, ids: pl.Series) -> dict[str | None, list[Row]]:
+def _admissions(recording: Events, ids: pl.Series) -> dict[str | None, list[Row]]:
     """Return the waits at limiters for each request."""
     found: dict[str | None, list[Row]] = defaultdict(list)
     is_own_wait = _is_in("correlation_id", ids) & (pl.col("wait") > 0)
@@ -285,7 +285,7 @@ def _within(step: Row, admissions: list[Row]) -> list[tuple[str, float]]:
 # -- Causes ----------------------------------------------------------------------------------------
 
 
-def _causes(recording: Recording, ends: list[int]) -> dict[int, list[Row]]:
+def _causes(recording: Events, ends: list[int]) -> dict[int, list[Row]]:
     """Return the last causes of several events, from the start of their request on."""
     causes = pl.concat(batch["cause"] for batch in recording.batches(columns=["cause"]))
     cause_of = np.append(causes.fill_null(NO_ROW).to_numpy(), NO_ROW)  # the last is its own cause
@@ -307,7 +307,7 @@ def _causes(recording: Recording, ends: list[int]) -> dict[int, list[Row]]:
     return found
 
 
-def _events(recording: Recording, sequences: Numbers) -> dict[int, Row]:
+def _events(recording: Events, sequences: Numbers) -> dict[int, Row]:
     """Return some events by their `sequence`, with only one batch in memory at a time."""
     events = {}
     first = 0

@@ -18,8 +18,8 @@ from foundation_lab.charts.drawing.canvas import empty_chart
 from foundation_lab.charts.drawing.chart import Chart
 from foundation_lab.charts.plotly.writing import label
 from foundation_lab.charts.shapes.sequence import Row, Sequence, places_of, rounded
+from foundation_lab.recording.events import Events
 from foundation_lab.recording.ids import full_id
-from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.sessions.labels import ending_text, noun_for
 from foundation_lab.recording.sessions.legacy import NO_RESULT
 from foundation_lab.recording.sessions.table import sessions_of
@@ -50,22 +50,22 @@ _HOW_TO_CHOOSE: Final = "select others with request=, agent= or start="
 NO_MESSAGES: Final = empty_chart(_TITLE, "No message was sent.")
 
 
-def chart_of_request(recording: Recording, request: str) -> Chart:
+def chart_of_request(recording: Events, request: str) -> Chart:
     """Return the diagram of a session, or of the messages of a request, for `lab.plot`."""
     diagram = diagram_of(recording, fold=True, agent=None, request=request, start=None, end=None)
     return NO_MESSAGES if diagram is None else diagram.chart()
 
 
-def diagram_of(source: Recording | pl.DataFrame, *, fold: bool, **filters: Any) -> Sequence | None:
+def diagram_of(source: Events | pl.DataFrame, *, fold: bool, **filters: Any) -> Sequence | None:
     """Return the diagram of `sequence_diagram`, if there are messages."""
-    if isinstance(source, Recording | pl.DataFrame):  # `rows_of` refuses anything else
+    if isinstance(source, Events | pl.DataFrame):  # `rows_of` refuses anything else
         filters["request"] = full_id(source, filters["request"])
     rows, total = rows_of(source, fold=fold, **filters)
     if not rows:
         return None
 
     # A frame is the user's own choice of messages, unless it is too long to be shown.
-    room = _ROWS_WITHOUT_FILTER if isinstance(source, Recording) else MOST_ROWS - 1
+    room = _ROWS_WITHOUT_FILTER if isinstance(source, Events) else MOST_ROWS - 1
     hint = ""
     if fold and len(rows) > room and all(value is None for value in filters.values()):
         if example := _example(source):
@@ -88,7 +88,7 @@ def diagram_of(source: Recording | pl.DataFrame, *, fold: bool, **filters: Any) 
 
 
 def rows_of(
-    source: Recording | pl.DataFrame, *, fold: bool, most: int | None = MOST_ROWS, **filters: Any
+    source: Events | pl.DataFrame, *, fold: bool, most: int | None = MOST_ROWS, **filters: Any
 ) -> tuple[list[Row], int]:
     """Return the first rows, and the number of messages that pass the filters."""
     if isinstance(source, pl.DataFrame):
@@ -132,9 +132,9 @@ def with_ending(rows: list[Row], session: dict[str, Any]) -> list[Row]:
     return [*rows[:place], ending, *rows[place:]]
 
 
-def _example(source: Recording | pl.DataFrame) -> tuple[str, str] | None:
+def _example(source: Events | pl.DataFrame) -> tuple[str, str] | None:
     """Return the id of the session that explains most, and why it is shown."""
-    found = example_session(source, with_messages=True) if isinstance(source, Recording) else None
+    found = example_session(source, with_messages=True) if isinstance(source, Events) else None
     if isinstance(source, pl.DataFrame) or found is None or not found.session["messages"]:
         return None
     which = f"{role_of(source, found).lower()} {noun_for([found.session['protocol']])}"
@@ -142,7 +142,7 @@ def _example(source: Recording | pl.DataFrame) -> tuple[str, str] | None:
     return found.session["session_id"], f"{which} ({count:,} in all); {_HOW_TO_CHOOSE}"
 
 
-def _session(source: Recording | pl.DataFrame, request: str | None) -> dict[str, Any] | None:
+def _session(source: Events | pl.DataFrame, request: str | None) -> dict[str, Any] | None:
     """Return the session that a request names, unless several sessions have used its id."""
     if request is None or isinstance(source, pl.DataFrame):
         return None
@@ -172,7 +172,7 @@ def _words(row: dict[str, Any]) -> str:
     return f"{row['kind']}{body}"
 
 
-def _last_event(recording: Recording, request: str, own: pl.DataFrame) -> float:
+def _last_event(recording: Events, request: str, own: pl.DataFrame) -> float:
     """Return the number of the last event of a session or request; infinity if it is open.
 
     A crash after the last message still belongs to a request that waited for the crashed agent.
@@ -193,7 +193,7 @@ def _last_event(recording: Recording, request: str, own: pl.DataFrame) -> float:
 
 
 def _outages(
-    recording: Recording, agents: list[str], start: float | None, end: float | None
+    recording: Events, agents: list[str], start: float | None, end: float | None
 ) -> list[Row]:
     """Return the crashes, stops and restarts in a period, and outages that last into it."""
     changes = recording.frame(StoredName("foundation.mabeam.agent.state_change")).filter(

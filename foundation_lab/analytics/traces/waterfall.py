@@ -32,7 +32,7 @@ from foundation_lab.units.formatting import duration_text, moment_text, number_t
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
 
 _MOST_ROWS: Final = 200
 
@@ -90,7 +90,7 @@ def waterfall(
 
 
 def chart_of(
-    recording: Recording, trace: Trace, title: str, *notes: str, most: int = _MOST_ROWS
+    recording: Events, trace: Trace, title: str, *notes: str, most: int = _MOST_ROWS
 ) -> Chart:
     """Return the waterfall of a trace with at most so many rows."""
     axis, rows = TimeAxis(recording, trace), rows_of(trace, most)
@@ -116,7 +116,7 @@ class TimeAxis:
         text: Words a duration.
     """
 
-    def __init__(self, recording: Recording, trace: Trace) -> None:
+    def __init__(self, recording: Events, trace: Trace) -> None:
         legs: Sequence[Leg] = [trace.whole]
         if trace.noun != REQUEST:
             legs = [trace.whole, *trace.legs]
@@ -154,7 +154,7 @@ class TimeAxis:
         return f"{duration}, {shortened(leg.state)}" if leg.has_failed else duration
 
 
-def _of_request(recording: Recording, request: str | None) -> Chart:
+def _of_request(recording: Events, request: str | None) -> Chart:
     if recording.calls.is_empty():
         return empty_chart("Calls of a request", "No call ended in this recording.")
     calls = request_calls(served_calls(recording), request)
@@ -174,7 +174,7 @@ def _of_request(recording: Recording, request: str | None) -> Chart:
     return chart_of(recording, trace, title, example.spent)
 
 
-def _of_journey(recording: Recording, request: str | int | None) -> Chart:
+def _of_journey(recording: Events, request: str | int | None) -> Chart:
     if recording.facts.files:
         trace = traced.journey_of_calls(recording, request)
     elif recording.facts.is_of_application:
@@ -186,7 +186,7 @@ def _of_journey(recording: Recording, request: str | int | None) -> Chart:
     return chart_of(recording, trace, _title(recording, trace, is_slowest=request is None))
 
 
-def _title(recording: Recording, trace: Trace, *, is_slowest: bool) -> str:
+def _title(recording: Events, trace: Trace, *, is_slowest: bool) -> str:
     whole = trace.whole
     name = shortened(whole.name, _LONGEST_NAME)
     duration = TimeAxis(recording, trace).duration_text(whole)
@@ -198,7 +198,7 @@ def _title(recording: Recording, trace: Trace, *, is_slowest: bool) -> str:
     return f"{subject} took {duration}"
 
 
-def _span(row: Row, trace: Trace, axis: TimeAxis, recording: Recording) -> shape.Span:
+def _span(row: Row, trace: Trace, axis: TimeAxis, recording: Events) -> shape.Span:
     leg = row.leg
     state, colour = leg.state, _COLOURS.get(leg.state, RED)
     if state in OUTCOME_COLOURS:

@@ -28,7 +28,7 @@ from foundation_lab.telemetry.resource_facts import (
 from foundation_lab.units.formatting import first_few, joined
 
 if TYPE_CHECKING:
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
 
 _MOST_NAMED: Final = 3
 
@@ -53,7 +53,7 @@ def with_pauses(spans: Spans, is_of_job: Array, until: float) -> Spans:
     )
 
 
-def with_undeclared(history: History, recording: Recording, names: Collection[str]) -> History:
+def with_undeclared(history: History, recording: Events, names: Collection[str]) -> History:
     """Add each call to an undeclared service as a wait at a resource without slots.
 
     Any part of such a call may be waiting. The service can thus be blamed for the queues in front

@@ -11,7 +11,7 @@ import polars as pl
 
 from foundation_lab.analytics.usage.history import Resource
 from foundation_lab.analytics.usage.sources import SOURCES
-from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.events import Events
 from foundation_lab.telemetry import events as e
 from foundation_lab.telemetry.resource_facts import (
     BUFFERED,
@@ -27,7 +27,7 @@ Key = tuple[str, str]
 """The kind of a resource, and the name of its service."""
 
 
-def resources_in_events(recording: Recording) -> tuple[ResourceFacts, ...]:
+def resources_in_events(recording: Events) -> tuple[ResourceFacts, ...]:
     """Return the resources that granted a slot, with what events and the scenario say of them."""
     recorded = recording.counts
     if recording.facts.files:
@@ -58,7 +58,7 @@ def resources_in_events(recording: Recording) -> tuple[ResourceFacts, ...]:
 
 
 def with_replicas(
-    stated: tuple[ResourceFacts, ...], recording: Recording
+    stated: tuple[ResourceFacts, ...], recording: Events
 ) -> tuple[ResourceFacts, ...]:
     """Add the membership of replicas, which recordings up to 0.10.0 have only in events."""
     has_replicas = e.replica.Started.event_name in recording.counts
@@ -70,7 +70,7 @@ def with_replicas(
     return with_memberships(stated, members, recording.facts.until)
 
 
-def with_losses(resources: list[Resource], recording: Recording) -> list[Resource]:
+def with_losses(resources: list[Resource], recording: Events) -> list[Resource]:
     """Mark the resources whose figures rest on missing spans, such as of abandoned requests."""
     if all(each.is_complete for each in resources):
         return resources
@@ -89,7 +89,7 @@ def with_losses(resources: list[Resource], recording: Recording) -> list[Resourc
     ]
 
 
-def _capacities(recording: Recording) -> Iterator[tuple[Key, float, float]]:
+def _capacities(recording: Events) -> Iterator[tuple[Key, float, float]]:
     """Yield each resource with a time, and its capacity from then on."""
     services = (recording.facts.scenario or {}).get("services")
     for name, options in services.items() if isinstance(services, dict) else ():
@@ -111,7 +111,7 @@ def _capacities(recording: Recording) -> Iterator[tuple[Key, float, float]]:
             yield ("server", name), time, workers or math.inf
 
 
-def _holds_without_release(recording: Recording) -> Iterator[tuple[Key, float, float]]:
+def _holds_without_release(recording: Events) -> Iterator[tuple[Key, float, float]]:
     """Yield the holds that lasted to the end of the run, or until their pool went down."""
     for kind, subject, grant, release in (
         ("pool", "pool_id", e.connection.ConnectionAcquired, e.connection.ConnectionReleased),

@@ -21,12 +21,12 @@ from foundation_lab.analytics.usage.history import (
     Steps,
     latest,
 )
-from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.events import Events
 from foundation_lab.telemetry.events import rate_limiter
 from foundation_lab.telemetry.resource_facts import GRANTED, HOLDING, WAITING, WITHDRAWN
 
 
-def history_of_limiters(recording: Recording, taken: Collection[str]) -> History | None:
+def history_of_limiters(recording: Events, taken: Collection[str]) -> History | None:
     """Return the waits and rejections at rate limiters, or ``None`` if there are none.
 
     Limiters are renamed if their name is in `taken`. They have no capacity and no level.
@@ -91,7 +91,7 @@ def with_loans(history: History, who: Array) -> History:
     return _with_one_slot(History(resources, spans, history.steps), is_borrowed)
 
 
-def _requests_for_permits(recording: Recording) -> pl.DataFrame:
+def _requests_for_permits(recording: Events) -> pl.DataFrame:
     """Return the `phase`, `start` and `end` of each request to a limiter, and its first event."""
     columns = ["sequence", "cause", "time", "service_id"]
     ends = pl.concat(

@@ -22,11 +22,11 @@ from foundation_lab.telemetry.resource_facts import BUFFERED, GRANTED, HOLDING, 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
     from foundation_lab.telemetry.resource_facts import ResourceFacts
 
 
-def until_handlers_start(spans: Spans, stated: Sequence[ResourceFacts], run: Recording) -> Spans:
+def until_handlers_start(spans: Spans, stated: Sequence[ResourceFacts], run: Events) -> Spans:
     """Return the spans of all resources, with the waits of messages ending at their handlers."""
     numbers = {each.name: number for number, each in enumerate(stated) if each.kind == "consumers"}
     if not numbers:

@@ -46,8 +46,8 @@ from foundation_lab.analytics.usage.statistics import (
 from foundation_lab.analytics.usage.surplus import without_surplus
 from foundation_lab.analytics.usage.time_in_system import TimeInSystem, time_in_system
 from foundation_lab.analytics.usage.totals import rows_of_totals
+from foundation_lab.recording.events import Events
 from foundation_lab.recording.excerpt import whole_run
-from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import Facts
 from foundation_lab.recording.traces.balancers import replicas_of
 from foundation_lab.recording.work.custom_services import doubtful_utilisations, undeclared_services
@@ -61,10 +61,10 @@ MOST_SORTED_EVENTS: Final = 2_000_000
 _MOST_WINDOWS: Final = 5_000_000
 """The limit on the windows of all resources together. Each needs a few hundred bytes of memory."""
 
-_ROWS: Final[WeakKeyDictionary[Recording, tuple[Facts, list[dict[str, Any]]]]] = WeakKeyDictionary()
-_BOTTLENECKS: Final[WeakKeyDictionary[Recording, tuple[Facts, Bottleneck]]] = WeakKeyDictionary()
+_ROWS: Final[WeakKeyDictionary[Events, tuple[Facts, list[dict[str, Any]]]]] = WeakKeyDictionary()
+_BOTTLENECKS: Final[WeakKeyDictionary[Events, tuple[Facts, Bottleneck]]] = WeakKeyDictionary()
 
-_LAST_HISTORY: Final[WeakKeyDictionary[Recording, History]] = WeakKeyDictionary()
+_LAST_HISTORY: Final[WeakKeyDictionary[Events, History]] = WeakKeyDictionary()
 """A report asks for the same history four times. It is large, so only the last one is kept."""
 
 
@@ -75,10 +75,10 @@ class Usage:
     history: History
     first: float
     last: float
-    recording: Recording | None = None
+    recording: Events | None = None
 
     @classmethod
-    def of(cls, recording: Recording) -> Usage:
+    def of(cls, recording: Events) -> Usage:
         """Return the use after the warm-up.
 
         A period of a run is read from the whole one, because earlier requests fill its queues, too.
@@ -203,14 +203,14 @@ class Usage:
         return permits.history_of_limiters(self.recording, taken)
 
 
-def period_of(recording: Recording) -> tuple[float, float]:
+def period_of(recording: Events) -> tuple[float, float]:
     """Return the start and end of the time that counts; it is empty if a warm-up fills the run."""
     begin, end = recording.horizon
     last, warm_up = min(end, recording.facts.until), recording.facts.warm_up
     return begin if warm_up is None else min(max(warm_up, begin), last), last
 
 
-def usage_rows(recording: Recording) -> list[dict[str, Any]]:
+def usage_rows(recording: Events) -> list[dict[str, Any]]:
     """Return the figures of each resource, which the tables of a summary share."""
     if recording not in _ROWS or _ROWS[recording][0] is not recording.facts:
         rows = rows_of_totals(recording) if is_too_large(recording) else Usage.of(recording).rows
@@ -218,7 +218,7 @@ def usage_rows(recording: Recording) -> list[dict[str, Any]]:
     return _ROWS[recording][1]
 
 
-def overview(recording: Recording) -> tuple[list[dict[str, Any]], Bottleneck]:
+def overview(recording: Events) -> tuple[list[dict[str, Any]], Bottleneck]:
     """Return the `usage_rows` and the bottleneck, which costs several times as much."""
     if recording not in _BOTTLENECKS or _BOTTLENECKS[recording][0] is not recording.facts:
         if is_too_large(recording):
@@ -231,7 +231,7 @@ def overview(recording: Recording) -> tuple[list[dict[str, Any]], Bottleneck]:
     return usage_rows(recording), _BOTTLENECKS[recording][1]
 
 
-def is_too_large(recording: Recording) -> bool:
+def is_too_large(recording: Events) -> bool:
     """Return whether a recording is too large to sort, and has totals to use instead."""
     facts = recording.facts
     has_totals = (
@@ -241,13 +241,13 @@ def is_too_large(recording: Recording) -> bool:
     return len(recording) > MOST_SORTED_EVENTS and has_totals and is_of_services
 
 
-def release_large_history(recording: Recording) -> None:
+def release_large_history(recording: Events) -> None:
     """Stop caching the history of a large run, to make room for other tables."""
     if len(whole := whole_run(recording)) > MOST_SORTED_EVENTS:
         _LAST_HISTORY.pop(whole, None)
 
 
-def _history(recording: Recording) -> History:
+def _history(recording: Events) -> History:
     history = _LAST_HISTORY.get(recording)
     if history is None:
         _LAST_HISTORY.clear()
@@ -255,7 +255,7 @@ def _history(recording: Recording) -> History:
     return history
 
 
-def _read_history(recording: Recording) -> History:
+def _read_history(recording: Events) -> History:
     if ResourceChanged.event_name in recording.counts:
         changes = recording.frame(ResourceChanged, ["sequence", *COLUMNS])
         if has_first_states(changes):
@@ -268,7 +268,7 @@ def _read_history(recording: Recording) -> History:
 
 
 def _bottleneck_of(
-    recording: Recording,
+    recording: Events,
     history: History,
     limiters: History | None,
     undeclared: frozenset[str],

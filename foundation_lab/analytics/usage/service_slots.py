@@ -21,8 +21,8 @@ from foundation_lab.analytics.usage.history import (
 )
 from foundation_lab.analytics.usage.prefetching import until_handlers_start
 from foundation_lab.analytics.usage.sources import SOURCES, Source, named, numbers_of
+from foundation_lab.recording.events import Events
 from foundation_lab.recording.excerpt import whole_run
-from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.storage.row_numbers import codes_of
 from foundation_lab.telemetry.resource_facts import (
     HOLDING,
@@ -33,7 +33,7 @@ from foundation_lab.telemetry.resource_facts import (
 )
 
 
-def history_of_services(recording: Recording, taken: Collection[str] = ()) -> History:
+def history_of_services(recording: Events, taken: Collection[str] = ()) -> History:
     """Return the history of all services with slots, under other names than those `taken`."""
     stated = measured(recording.facts.resources) or legacy.resources_in_events(recording)
     stated = legacy.with_replicas(stated, recording)
@@ -51,7 +51,7 @@ def history_of_services(recording: Recording, taken: Collection[str] = ()) -> Hi
     return History(resources, until_handlers_start(spans, stated, recording), steps)
 
 
-def most_open_requests(recording: Recording) -> int | None:
+def most_open_requests(recording: Events) -> int | None:
     """Return an upper bound on any service's queue length at the end, or ``None`` if unknown.
 
     This reads no events, since a run states the waits and holds that had not ended.
@@ -111,7 +111,7 @@ def _removals(stated: Sequence[ResourceFacts]) -> Array:
 
 
 def _spans_of_events(
-    recording: Recording, source: Source, stated: Sequence[ResourceFacts]
+    recording: Events, source: Source, stated: Sequence[ResourceFacts]
 ) -> Iterator[Spans]:
     """Yield the waits and holds in one kind of event, counting back from the time of each event."""
     numbers = numbers_of(source, stated)

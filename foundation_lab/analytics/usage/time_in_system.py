@@ -13,7 +13,7 @@ import numpy as np
 
 from foundation_lab.analytics.usage.actors import Actors, Requesters
 from foundation_lab.analytics.usage.history import WITHOUT_SLOTS, Array, History
-from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.events import Events
 from foundation_lab.recording.work.declared.entities import leading_work
 from foundation_lab.recording.work.kinds import (
     JOURNEYS,
@@ -54,7 +54,7 @@ def time_in_system(history: History, period: tuple[float, float], actors: Actors
     return TimeInSystem(total, history.sums(spans.resource, lengths) * history.holds_goods())
 
 
-def _of_clients(run: Recording, period: tuple[float, float]) -> float:
+def _of_clients(run: Events, period: tuple[float, float]) -> float:
     """Return the time of the journeys, or of the requests if calls are made outside of journeys."""
     kinds = [] if obstacle_to_derived_work(run) else [JOURNEYS]
     return _longest((Work(kind, run) for kind in [*kinds, REQUESTS]), period)

@@ -18,7 +18,7 @@ from foundation_lab.analytics.usage.history import Array, ratio
 from foundation_lab.analytics.usage.sources import SOURCES, Source, named, numbers_of
 from foundation_lab.analytics.usage.statistics import as_rows
 from foundation_lab.recording.aggregates.aggregates import Aggregates
-from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.events import Events
 from foundation_lab.telemetry.resource_facts import (
     BUFFERED,
     GRANTED,
@@ -33,7 +33,7 @@ _MOST_MISSING: Final = 0.01
 """The share of granted waits by which a sketch may be off; its p95 then lies from p94 to p96."""
 
 
-def rows_of_totals(run: Recording | Aggregates) -> list[dict[str, Any]]:
+def rows_of_totals(run: Events | Aggregates) -> list[dict[str, Any]]:
     """Return `as_rows` for the figures of services that follow from sums."""
     stated = measured(run.facts.resources)
     counts, seconds = _by_phase(run)
@@ -63,10 +63,10 @@ def rows_of_totals(run: Recording | Aggregates) -> list[dict[str, Any]]:
     }
     rows = compress(as_rows(named(stated), figures), (each.is_complete for each in stated))
     # Aggregates do not tell the resources of one manager apart.
-    return [row for row in rows if row["kind"] != "tokens" or isinstance(run, Recording)]
+    return [row for row in rows if row["kind"] != "tokens" or isinstance(run, Events)]
 
 
-def _by_phase(run: Recording | Aggregates) -> tuple[Array, Array]:
+def _by_phase(run: Events | Aggregates) -> tuple[Array, Array]:
     """Return the number and the total length of the spans, by phase and resource."""
     stated, recorded = measured(run.facts.resources), run.counts
     counts = np.array([each.counts for each in stated]).reshape(-1, PHASES).T
@@ -82,9 +82,7 @@ def _by_phase(run: Recording | Aggregates) -> tuple[Array, Array]:
     return counts, seconds
 
 
-def _sums(
-    run: Recording | Aggregates, source: Source
-) -> Iterator[tuple[str, int, dict[str, float]]]:
+def _sums(run: Events | Aggregates, source: Source) -> Iterator[tuple[str, int, dict[str, float]]]:
     """Yield emitters, each with a number of its events and the sums of their fields."""
     if isinstance(run, Aggregates):
         for each in run.groups(source.event.event_name):
@@ -97,7 +95,7 @@ def _sums(
             yield row["name"], row["len"], row
 
 
-def _p95_waits(run: Recording | Aggregates) -> Array:
+def _p95_waits(run: Events | Aggregates) -> Array:
     """Return the p95 of each resource whose sketch has nearly all granted waits, and no others."""
     stated = measured(run.facts.resources)
     found = np.full(len(stated), np.nan)

@@ -22,7 +22,7 @@ from foundation_lab.units.quantities import seconds as in_seconds
 
 if TYPE_CHECKING:
     from foundation_lab.charts.drawing.marks import Values
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
     from foundation_lab.units.formatting import Unit
 
 MAX_WINDOWS = 1_500
@@ -40,7 +40,7 @@ class Timeline:
         ValueError: `wall_clock` is set and the recording has no wall-clock start.
     """
 
-    def __init__(self, recording: Recording, *, wall_clock: bool | None = None) -> None:
+    def __init__(self, recording: Events, *, wall_clock: bool | None = None) -> None:
         self.recording = recording
         self.begin, self.end = recording._extent
         self.backdrop = backdrop_of(recording)

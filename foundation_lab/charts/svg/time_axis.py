@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 
     from foundation_lab.charts.drawing.scales import Tick
     from foundation_lab.measures.items import Items
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
     from foundation_lab.units.clock import Clock
 
 Row: TypeAlias = dict[str, Any]
@@ -102,7 +102,7 @@ class Windows:
         """Return a period as a band with a tooltip."""
         return stripe(self.scale.share(start), self.scale.share(end), title, style)
 
-    def faults(self, recording: Recording) -> list[Row]:
+    def faults(self, recording: Events) -> list[Row]:
         """Return the longest faults by start, adjacent ones merged, each with a `text`."""
         if "foundation.fault.injected" not in recording.counts:
             return []

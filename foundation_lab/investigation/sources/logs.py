@@ -23,7 +23,7 @@ from foundation_lab.investigation.clues import (
 from foundation_lab.investigation.period import Period
 from foundation_lab.investigation.search.windows import Table
 from foundation_lab.investigation.z_scores import least_score, score_of_shares
-from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.events import Events
 from foundation_lab.recording.texts.levels import severity
 from foundation_lab.recording.texts.templates import templates_of
 from foundation_lab.units.clock import Clock
@@ -63,7 +63,7 @@ class Logs:
 
     source: Final = "logs"
 
-    def __init__(self, recording: Recording) -> None:
+    def __init__(self, recording: Events) -> None:
         records = recording.frame(LOG)
         texts = [
             pl.col(name) if name in records.columns else pl.lit(None).alias(name)

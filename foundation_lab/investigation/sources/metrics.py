@@ -39,7 +39,7 @@ from foundation_lab.investigation.sources.owners import (
     owners_in_headings,
     shared_labels,
 )
-from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.events import Events
 from foundation_lab.recording.schema import SAMPLE, Facts
 from foundation_lab.recording.texts.redaction import HIDDEN, is_shown_of_metric
 from foundation_lab.recording.texts.secrets import without_secrets
@@ -144,7 +144,7 @@ class Metrics:
 
     source: Final = "metrics"
 
-    def __init__(self, recording: Recording) -> None:
+    def __init__(self, recording: Events) -> None:
         self._samples = levels(recording.frame(SAMPLE)).with_columns(
             series=pl.struct(*SERIES, "form").rank("dense") - 1
         )
@@ -248,7 +248,7 @@ def _level(kind: _Kind) -> pl.Expr:
     return (_VALUE + typical / 2 + _TINY).log()
 
 
-def _of_heading(metric: str, form: str, owner: str, recording: Recording) -> _Series:
+def _of_heading(metric: str, form: str, owner: str, recording: Events) -> _Series:
     """Return a series whose name begins with its service; the import made ``_`` of each ``-``."""
     service = owner if owner in recording.calls["service"] else owner.replace("_", "-")
     return _described(

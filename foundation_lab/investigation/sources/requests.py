@@ -18,7 +18,7 @@ from foundation_lab.analytics.changes.search import LEAST_RATIO
 from foundation_lab.investigation.clues import HINT, USUAL, Clue, below
 from foundation_lab.investigation.period import Period
 from foundation_lab.investigation.z_scores import least_score
-from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.events import Events
 from foundation_lab.recording.texts.redaction import is_shown
 from foundation_lab.recording.traces.attribute_names import without_copies
 
@@ -92,7 +92,7 @@ class Slices:
         find_worse: Returns the slices whose latency or errors grew in a period.
     """
 
-    def __init__(self, recording: Recording, requests: pl.DataFrame) -> None:
+    def __init__(self, recording: Events, requests: pl.DataFrame) -> None:
         self._recording, self._requests = recording, requests
         self.find_worse = cache(self._find_worse)
 

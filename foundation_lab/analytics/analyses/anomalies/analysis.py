@@ -37,8 +37,8 @@ from foundation_lab.analytics.outcomes import Outcome, is_large_change_of_share
 from foundation_lab.analytics.stats.excursions import FEWEST_AFFECTED, LASTING
 from foundation_lab.analytics.streams.significance import is_far_less_work, mean_effect
 from foundation_lab.measures.metrics import KEY_TAILS, UNITS
+from foundation_lab.recording.events import Events
 from foundation_lab.recording.origin import obstacle_to_other_seeds
-from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.work.kinds import DURATIONS
 from foundation_lab.units.values import COUNT, SECONDS, TEXT, TIME
 
@@ -247,7 +247,7 @@ def examine(source: Source) -> Summary:
             calls, whole = Calls.joined(parts), source.replicate_with(subjects)
             pooled[label] = search_work(calls, horizon, count, backdrop=backdrop, whole=whole)
     seed = source.scope.seed
-    can_rerun = isinstance(source.data, Recording) and not obstacle_to_other_seeds(source.data)
+    can_rerun = isinstance(source.data, Events) and not obstacle_to_other_seeds(source.data)
     found = {label: own._replace(seed=seed) for label, own in found.items()}
     return Summary(found, pooled, can_rerun)
 

@@ -13,15 +13,15 @@ from foundation_lab.analytics.explore.query import Query, as_names
 from foundation_lab.analytics.explore.result import Analysis
 from foundation_lab.analytics.runs import Runs, Sweep
 from foundation_lab.recording.aggregates.aggregates import Aggregates
+from foundation_lab.recording.events import Events
 from foundation_lab.recording.inputs import DataPath, opens_paths
-from foundation_lab.recording.recording import Recording
 from foundation_lab.units.clock import Moment
 
 
 @explains_keywords
 @opens_paths
 def breakdown(
-    run: Recording | Runs[Any] | Sweep | DataPath,
+    run: Events | Runs[Any] | Sweep | DataPath,
     *,
     stream: str | Sequence[str] | None = None,
     start: Moment | None = None,

@@ -17,10 +17,10 @@ from foundation_lab.recording.work.declared.span_table import span_table
 from foundation_lab.units.formatting import first_few
 
 if TYPE_CHECKING:
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
 
 
-def on_lost_parents(run: Recording, name: str, slowest: pl.DataFrame) -> dict[str, str]:
+def on_lost_parents(run: Events, name: str, slowest: pl.DataFrame) -> dict[str, str]:
     """Return a caveat, keyed by `name`, if spans in other threads seem to be its children.
 
     Each of them must run during a span of `name`, and each of its `slowest` spans must contain one.
@@ -45,7 +45,7 @@ def on_lost_parents(run: Recording, name: str, slowest: pl.DataFrame) -> dict[st
 
 
 @once_per_recording
-def _parentless(run: Recording) -> tuple[dict[str, pl.DataFrame], dict[str, set[str]]]:
+def _parentless(run: Events) -> tuple[dict[str, pl.DataFrame], dict[str, set[str]]]:
     """Return the finished spans without a parent, and their threads, by name."""
     rows = span_table(run).filter(pl.col("parent").is_null()).drop_nulls("time")
     spans = {part["name"][0]: part for part in rows.partition_by("name")}

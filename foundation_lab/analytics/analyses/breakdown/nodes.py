@@ -29,7 +29,7 @@ from foundation_lab.telemetry.events import coordination, hedge, queue
 
 if TYPE_CHECKING:
     from foundation_lab.analytics.stats.floats import Numbers
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
 
 Node: TypeAlias = dict[str, Any]
 
@@ -59,7 +59,7 @@ def as_wait(node: Node) -> Node:
     return node | {"duration": length, "kind": WAIT, "outcome": "ok", "is_waiting": True}
 
 
-def call_nodes(recording: Recording, calls: pl.DataFrame) -> pl.DataFrame:
+def call_nodes(recording: Events, calls: pl.DataFrame) -> pl.DataFrame:
     """Return the calls as nodes. The stage of a consumer is its queue, as in `resource_usage`."""
     answers, published = _answered_publications(recording)
     publication = pl.col("sequence").replace_strict(
@@ -88,7 +88,7 @@ def call_nodes(recording: Recording, calls: pl.DataFrame) -> pl.DataFrame:
     )
 
 
-def session_nodes(recording: Recording, origins: pl.Series) -> pl.DataFrame:
+def session_nodes(recording: Events, origins: pl.Series) -> pl.DataFrame:
     """Return the sessions that ended in the given journeys. `opened` is the first event of each."""
     sessions = sessions_of(recording)
     rows = with_origins(recording, sessions.all.drop_nulls(["sequence", "time"]))
@@ -110,7 +110,7 @@ def session_nodes(recording: Recording, origins: pl.Series) -> pl.DataFrame:
     )
 
 
-def message_nodes(recording: Recording, origins: pl.Series) -> pl.DataFrame:
+def message_nodes(recording: Events, origins: pl.Series) -> pl.DataFrame:
     """Return a node for each copy of the messages that were sent or handled in the given journeys.
 
     A node lasts from the event that sent the message (`opened`) to the end of its handling. In
@@ -170,7 +170,7 @@ def message_nodes(recording: Recording, origins: pl.Series) -> pl.DataFrame:
     )
 
 
-def _with_hedges_since_failures(recording: Recording, calls: pl.DataFrame) -> pl.DataFrame:
+def _with_hedges_since_failures(recording: Events, calls: pl.DataFrame) -> pl.DataFrame:
     """Let a winning attempt, which spans its whole call, start after the attempts that failed."""
     if hedge.Failed.event_name not in recording.counts:
         return calls
@@ -182,12 +182,12 @@ def _with_hedges_since_failures(recording: Recording, calls: pl.DataFrame) -> pl
 
 
 @once_per_run
-def _answered_publications(recording: Recording) -> tuple[Numbers, Numbers]:
+def _answered_publications(recording: Events) -> tuple[Numbers, Numbers]:
     return publications_of(recording, *ANSWERS)
 
 
 @once_per_run
-def _batch_workers(recording: Recording) -> list[str]:
+def _batch_workers(recording: Events) -> list[str]:
     """Return the consumers in which one process acknowledged several messages at once."""
     if queue.Acknowledged.event_name not in recording.counts:
         return []

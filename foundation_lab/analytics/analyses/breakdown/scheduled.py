@@ -22,7 +22,7 @@ from foundation_lab.recording.work.rows import unread_queues
 from foundation_lab.telemetry.events import queue
 
 if TYPE_CHECKING:
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
 
 DELAYS: Final = {
     "scheduled": "scheduled delay",
@@ -32,7 +32,7 @@ DELAYS: Final = {
 """The words for a delay before the first delivery, one that a timeout ended, and any other."""
 
 
-def with_delays(run: Recording, steps: pl.DataFrame) -> pl.DataFrame:
+def with_delays(run: Events, steps: pl.DataFrame) -> pl.DataFrame:
     """Add a column for each of the `DELAYS`, with the seconds of each step that it accounts for."""
     if queue.Delivered.event_name not in run.counts or "sequence" not in steps.columns:
         return steps.with_columns(**dict.fromkeys(DELAYS, 0.0))
@@ -45,7 +45,7 @@ def with_delays(run: Recording, steps: pl.DataFrame) -> pl.DataFrame:
     return steps.with_columns(pl.col(*DELAYS).fill_null(0))
 
 
-def _delays(run: Recording, steps: pl.DataFrame) -> pl.DataFrame:
+def _delays(run: Events, steps: pl.DataFrame) -> pl.DataFrame:
     """Return the delays from `since` to `available`, by the `sequence` of a step's publication."""
     key = "message_id"
     published = run.frame(queue.Published, [key, "sequence", "time"])

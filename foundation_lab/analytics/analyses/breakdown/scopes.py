@@ -32,7 +32,7 @@ from foundation_lab.telemetry.pattern import StoredName
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
     from foundation_lab.telemetry.call_parts import CallKind
 
 _OF_THE_NETWORK = frozenset(
@@ -74,7 +74,7 @@ class Scopes:
         next_events: For each event, the first one that its code emitted afterwards.
     """
 
-    def __init__(self, recording: Recording, origins: list[int], nodes: dict[int, Node]) -> None:
+    def __init__(self, recording: Events, origins: list[int], nodes: dict[int, Node]) -> None:
         self._origins = origins_of(recording).of_events
         self._nodes = nodes
         self._scopes: dict[int | None, _Scope | None] = {}
@@ -105,7 +105,7 @@ class Scopes:
         last = _node_of(self._at_ends.get(node["sequence"], self._scopes.get(node["sequence"])))
         return last if last is not None and last["origin"] == node["origin"] else None
 
-    def _follow(self, recording: Recording) -> None:
+    def _follow(self, recording: Events) -> None:
         parts, scopes = call_parts(recording), self._scopes
         opening = _by_opening_event(self._nodes.values())
         attempts = {
@@ -184,7 +184,7 @@ def _by_opening_event(nodes: Iterable[Node]) -> dict[int, Node]:
     return found
 
 
-def _rows(recording: Recording, origins: list[int]) -> Iterable[tuple[object, ...]]:
+def _rows(recording: Events, origins: list[int]) -> Iterable[tuple[object, ...]]:
     events = np.flatnonzero(np.isin(origins_of(recording).of_events, origins))
     if (in_memory := recording._in_memory) is not None:
         return in_memory.spine(Event._fields, events).iter_rows()

@@ -28,8 +28,8 @@ from foundation_lab.analytics.streams.unfinished import Unfinished
 from foundation_lab.analytics.usage.blocking import NEGLIGIBLE
 from foundation_lab.measures.items import ROUNDING
 from foundation_lab.recording.entities import steps as of_entities
+from foundation_lab.recording.events import Events
 from foundation_lab.recording.excerpt import whole_run
-from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.work.declared import span_steps
 from foundation_lab.recording.work.declared.span_tree import span_tree
 from foundation_lab.recording.work.kinds import JOURNEYS, PROCESSES, REQUESTS, work_of
@@ -96,7 +96,7 @@ class Summary(NamedTuple):
 def examine(source: Source, names: Sequence[str]) -> Summary:
     """Return the stages of the named streams, or of all journeys if `names` is empty."""
     run = source.data
-    if not isinstance(run, Recording):
+    if not isinstance(run, Events):
         raise TypeError("Cannot break down a dataframe. Pass a run, a dict of runs or a sweep.")
     streams = chosen_streams(run, names)
     unfinished = source.scope.unfinished

@@ -29,13 +29,13 @@ from foundation_lab.recording.work.custom_services import undeclared_services
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence
 
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
 
 _JOURNEYS_IN_TREE: Final = 2_000
 """A tree takes 140 queries however small it is, but holds its nodes as Python objects."""
 
 
-def steps_of_each(recording: Recording, samples: Sequence[pl.DataFrame]) -> Iterator[pl.DataFrame]:
+def steps_of_each(recording: Events, samples: Sequence[pl.DataFrame]) -> Iterator[pl.DataFrame]:
     """Yield the `_steps` of each sample of journeys. Small samples share a tree."""
     batches = np.cumsum([len(sample) for sample in samples]) // _JOURNEYS_IN_TREE
     for _, own in groupby(range(len(samples)), batches.__getitem__):
@@ -45,7 +45,7 @@ def steps_of_each(recording: Recording, samples: Sequence[pl.DataFrame]) -> Iter
         yield from (_steps(recording, sample, tree, paths) for sample in together)
 
 
-def _steps(recording: Recording, journeys: pl.DataFrame, tree: Tree, paths: _Paths) -> pl.DataFrame:
+def _steps(recording: Events, journeys: pl.DataFrame, tree: Tree, paths: _Paths) -> pl.DataFrame:
     """Split each finished journey into steps that cover it with no gaps or overlaps.
 
     In the result, `journey` is a row index into `journeys`, `time` is the end of the step,

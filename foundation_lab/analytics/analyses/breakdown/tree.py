@@ -23,7 +23,7 @@ from foundation_lab.telemetry.events import coordination, queue
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
 
 _OF_AGENTS = (coordination.MessageSent, coordination.Started, coordination.PeerStarted)
 
@@ -39,7 +39,7 @@ class Tree:
         queued_messages: The one-way messages of each node that had to wait in a mailbox.
     """
 
-    def __init__(self, recording: Recording, origins: pl.Series) -> None:
+    def __init__(self, recording: Events, origins: pl.Series) -> None:
         self._origins = origins_of(recording)
         self.calls = calls_in(recording, origins.to_numpy())
         self._nodes: dict[int, Node] = {}
@@ -123,7 +123,7 @@ class Tree:
 
     # -- Agents ------------------------------------------------------------------------------------
 
-    def _add_agents(self, recording: Recording, origins: pl.Series) -> list[Node]:
+    def _add_agents(self, recording: Events, origins: pl.Series) -> list[Node]:
         """Add the sessions and messages, and return the exchanges and waits that follow."""
         if not any(event.event_name in recording.counts for event in _OF_AGENTS):
             return []
@@ -160,7 +160,7 @@ class Tree:
 
     # -- Waits -------------------------------------------------------------------------------------
 
-    def _waits(self, recording: Recording, origins: pl.Series) -> Iterator[Node]:
+    def _waits(self, recording: Events, origins: pl.Series) -> Iterator[Node]:
         """Yield the waits of calls and sessions, each with its owner as `parent`."""
         is_own = pl.col("origin").is_in(origins.implode())
         waits = waits_of(recording).filter(is_own).to_dicts()

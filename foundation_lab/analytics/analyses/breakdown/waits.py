@@ -27,7 +27,7 @@ from foundation_lab.telemetry.resource_facts import HOLDING
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
     from foundation_lab.telemetry.event import Event
 
 IN_CALL: Final = "call"
@@ -47,14 +47,14 @@ _TIME, _DURATION = pl.col("time"), pl.col("duration")
 
 
 @once_per_run
-def waits_of(recording: Recording) -> pl.DataFrame:
+def waits_of(recording: Events) -> pl.DataFrame:
     """Return each wait's `stage`, `start`, end `time`, associated `event`, `origin` and `only_in`.
 
     When a session waits for its agents, `stage` is null and the wait is attributed to the session.
     A wait that lasts as long as its call has an infinite `time`. For `held_by`, see `worker_waits`.
     """
     history = Usage.of(recording).history
-    sources: dict[type[Event], Callable[[Recording], pl.DataFrame]] = {
+    sources: dict[type[Event], Callable[[Events], pl.DataFrame]] = {
         e.rate_limiter.Started: _for_permits,
         e.retry.Backoff: backoffs.of_retries,
         e.coordination.Waited: _for_agents,
@@ -82,7 +82,7 @@ def waits_of(recording: Recording) -> pl.DataFrame:
     return with_origins(recording, rows, "event")
 
 
-def hedge_delays(recording: Recording) -> pl.DataFrame:
+def hedge_delays(recording: Events) -> pl.DataFrame:
     """Return the time before the winning attempt of each hedge, since the start or a failure."""
     call = ["correlation_id", "service_id"]
     won = recording.frame(e.hedge.Won, ["sequence", "time", "duration", "attempt", *call])
@@ -116,7 +116,7 @@ def hedge_delays(recording: Recording) -> pl.DataFrame:
 # -- Capacity --------------------------------------------------------------------------------------
 
 
-def _for_slots(recording: Recording, history: History) -> pl.DataFrame:
+def _for_slots(recording: Events, history: History) -> pl.DataFrame:
     spans = history.spans.take((history.spans.phase != HOLDING) & (history.spans.length > 0))
     services = pl.Series([resource.service for resource in history.resources], dtype=pl.String)
     # The spans of an event loop do not identify their call, so `_for_threads` is used if possible.
@@ -132,7 +132,7 @@ def _for_slots(recording: Recording, history: History) -> pl.DataFrame:
     )
 
 
-def _for_threads(recording: Recording) -> pl.DataFrame:
+def _for_threads(recording: Events) -> pl.DataFrame:
     """Return the lag of each request to an event loop, as one wait at its start."""
     columns = ["sequence", "service_id", "time", "duration", "lag"]
     start = _TIME - _DURATION
@@ -141,7 +141,7 @@ def _for_threads(recording: Recording) -> pl.DataFrame:
     )
 
 
-def _for_cores(recording: Recording) -> pl.DataFrame:
+def _for_cores(recording: Events) -> pl.DataFrame:
     """Return by how much each work step of a server took longer than on a core of its own."""
     columns = ["sequence", "service_id", "time", "duration", "work"]
     return (
@@ -175,7 +175,7 @@ def _for_shared_slots(history: History) -> pl.DataFrame:
     return pl.DataFrame(columns | {"time": ended.start + lost}).filter(lost > ROUNDING)
 
 
-def _for_simpy_resources(recording: Recording) -> pl.DataFrame:
+def _for_simpy_resources(recording: Events) -> pl.DataFrame:
     """Return the waits of a request's own code for a SimPy resource, store or container."""
     columns = ["sequence", "time", "resource", "change", "request"]
     changes = recording.frame(e.simpy.ResourceChanged, columns)
@@ -190,7 +190,7 @@ def _for_simpy_resources(recording: Recording) -> pl.DataFrame:
     )
 
 
-def _for_permits(recording: Recording) -> pl.DataFrame:
+def _for_permits(recording: Events) -> pl.DataFrame:
     """Return the time from the start of each call to a rate limiter until its next event."""
     starts = recording.frame(e.rate_limiter.Started, ["sequence", "service_id", "time"])
     ends = pl.concat(
@@ -202,12 +202,12 @@ def _for_permits(recording: Recording) -> pl.DataFrame:
     )
 
 
-def _for_agents(recording: Recording) -> pl.DataFrame:
+def _for_agents(recording: Events) -> pl.DataFrame:
     waits = recording.frame(e.coordination.Waited, ["sequence", "time", "duration"])
     return waits.select(event="sequence", start=_TIME - _DURATION, time=_TIME)
 
 
-def _for_shared_loads(recording: Recording) -> pl.DataFrame:
+def _for_shared_loads(recording: Events) -> pl.DataFrame:
     """Return the time that calls of a cache waited for a load by another call."""
     if not has_shared_loads(recording):
         return pl.DataFrame(schema=_SCHEMA)
@@ -219,7 +219,7 @@ def _for_shared_loads(recording: Recording) -> pl.DataFrame:
 # -- Failures --------------------------------------------------------------------------------------
 
 
-def _for_lost_packets(recording: Recording) -> pl.DataFrame:
+def _for_lost_packets(recording: Events) -> pl.DataFrame:
     return recording.frame(e.network_link.Lost, ["sequence", "service_id", "time"]).select(
         event="sequence",
         stage="service_id",
@@ -229,7 +229,7 @@ def _for_lost_packets(recording: Recording) -> pl.DataFrame:
     )
 
 
-def _in_faults(recording: Recording) -> pl.DataFrame:
+def _in_faults(recording: Events) -> pl.DataFrame:
     """Return the time for which a fault stopped a call: it hung, was paused, or was lost."""
     injected = recording.frame(e.fault.Injected, ["fault_id", "kind", "parameters"])
     resuming = [

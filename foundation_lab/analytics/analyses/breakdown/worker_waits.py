@@ -22,10 +22,10 @@ from foundation_lab.telemetry.resource_facts import CUSTOM_SERVICE, HOLDING
 
 if TYPE_CHECKING:
     from foundation_lab.analytics.usage.history import History
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
 
 
-def passed_to_jobs(recording: Recording, history: History, waits: pl.DataFrame) -> pl.DataFrame:
+def passed_to_jobs(recording: Events, history: History, waits: pl.DataFrame) -> pl.DataFrame:
     """Return a copy of each worker's wait for every job that it held.
 
     The copy has an `event` of that job, and the name of the custom service in `held_by`.

@@ -48,7 +48,7 @@ from foundation_lab.measures.measure import measure
 from foundation_lab.measures.open_figures import as_searched
 from foundation_lab.measures.periods import windows_between
 from foundation_lab.measures.study import Study
-from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.events import Events
 from foundation_lab.recording.work.declared.span_tree import span_tree
 from foundation_lab.recording.work.kinds import JOURNEYS, OF_SIMPY_MODELS, PROCESSES
 from foundation_lab.units.formatting import window_text
@@ -185,7 +185,7 @@ def _of_streams(
     grid = _grid(source, subjects.values(), max_lag)
     series = [one for name in kept for one in _metrics(subjects[name], grid)]
     columns = [_offered(one, grid) for one in source.offered]
-    if isinstance(data, Recording):
+    if isinstance(data, Events):
         series += series_of_services(data, grid, most).series
     else:
         columns = [one for name in kept for one in _columns(source, subjects[name], grid)]
@@ -194,7 +194,7 @@ def _of_streams(
     if not source.scope.has_times:
         series = [one for one in series if one.measure in {"error_rate", "mean"}]
     rows = grid.rows(series)
-    if isinstance(data, Recording) and with_metrics:
+    if isinstance(data, Events) and with_metrics:
         rows = table.with_imported_metrics(rows, data, grid)
 
     evidence = _compared(
@@ -230,7 +230,7 @@ def _compared(
     selected = {subject.label.name for subject in source.subjects}
     steps = lag_steps(max_lag, grid.length, len(grid))
     compare = partial(compare_streams, steps=steps, selected=selected, most=table.MOST_FOR_PAIRS)
-    tree = span_tree(source.data) if isinstance(source.data, Recording) else None
+    tree = span_tree(source.data) if isinstance(source.data, Events) else None
     if tree is None or not tree.with_children or source.query.column not in {None, "duration"}:
         return compare(rows, grid.length, columns=columns)
     span_of = span_names(source.data) | {one.name: one.kind.name for one in source.pooled}
@@ -257,9 +257,7 @@ def _grid(source: Source, subjects: Iterable[Subject], max_lag: float) -> Grid:
         # An offered series that is sampled more rarely would fit several lags equally well.
         usual = int(np.median([len(one.work) for one in source.subjects]))
         values = min([usual, *(len(one.work) + 1 for one in source.offered)])
-        services = (
-            source.data.calls["service"].n_unique() if isinstance(source.data, Recording) else 0
-        )
+        services = source.data.calls["service"].n_unique() if isinstance(source.data, Events) else 0
         length = min(length, window_for_lags(max_lag, last - first, values, len(work) + services))
     return Grid.over(first, last, length)
 

@@ -21,8 +21,8 @@ from foundation_lab.recording.calls import (
     first_with_same_id,
     imported_calls,
 )
+from foundation_lab.recording.events import Events
 from foundation_lab.recording.excerpt import whole_run
-from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.sessions.table import ended_sessions
 from foundation_lab.recording.storage.batches import ROWS
 from foundation_lab.recording.storage.columnwise import filtered
@@ -59,7 +59,7 @@ def direct_pairs(
     data: object, evidence: Evidence, stream_of: Callable[[str], str] = str
 ) -> set[tuple[str, str]]:
     """Return the strong but insignificant pairs of a stream and a service that it waited for."""
-    if not isinstance(data, Recording):
+    if not isinstance(data, Events):
         return set()
     awaited = cache(lambda: _awaited(data))  # slow, and rarely needed
     doubtful = evidence.pairs.filter(~IS_SIGNIFICANT, pl.col("correlation") > 0)
@@ -75,7 +75,7 @@ def direct_pairs(
 def parts_of_journeys(data: object, labels: Collection[Label]) -> dict[str, set[str]]:
     """Return for each client's journeys its requests, and the queues and protocols they reach."""
     journeys = [label for label in labels if label.noun == JOURNEYS.noun]
-    if not (journeys and isinstance(data, Recording) and has_clients(data)):
+    if not (journeys and isinstance(data, Events) and has_clients(data)):
         return {}
     steps = {MESSAGES.noun: MESSAGES.name, SESSIONS.noun: SESSIONS.name}
     return {
@@ -91,7 +91,7 @@ def parts_of_journeys(data: object, labels: Collection[Label]) -> dict[str, set[
     }
 
 
-def _awaited(recording: Recording) -> set[tuple[str, ...]]:
+def _awaited(recording: Events) -> set[tuple[str, ...]]:
     """Return every pair of a stream and a service that it waited for.
 
     A client waits for the calls that start before its request ends, and a queue for the later ones.

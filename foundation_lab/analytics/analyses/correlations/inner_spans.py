@@ -36,11 +36,11 @@ if TYPE_CHECKING:
     from foundation_lab.analytics.analyses.correlations.evidence import Evidence
     from foundation_lab.analytics.named_series.grid import Grid
     from foundation_lab.analytics.stats.floats import Numbers
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
     from foundation_lab.recording.work.declared.span_tree import SpanTree
 
 
-def span_names(run: Recording) -> dict[str, str]:
+def span_names(run: Events) -> dict[str, str]:
     """Return the span or event of each stream. A field such as `service` renames a stream."""
     return {stream.name: stream.kind.name for stream in streams_of(run)}
 

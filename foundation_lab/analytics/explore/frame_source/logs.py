@@ -18,8 +18,8 @@ from foundation_lab.analytics.subjects import measures_of
 from foundation_lab.prose import Note, code
 from foundation_lab.recording import dataframes
 from foundation_lab.recording.calls import incoming_among
+from foundation_lab.recording.events import Events
 from foundation_lab.recording.frame_logs import has_own_columns, is_of_a_run
-from foundation_lab.recording.recording import Recording
 from foundation_lab.tables.headings import named_unit
 from foundation_lab.tables.roles import weights
 from foundation_lab.tables.roles.columns import NO_COLUMN, percentile_columns
@@ -38,7 +38,7 @@ class Log(NamedTuple):
     dataframe's own numbers. `naming` is the column that names the streams, if any does.
     """
 
-    run: Recording
+    run: Events
     requests: pl.DataFrame
     has_times: bool
     has_unit: bool

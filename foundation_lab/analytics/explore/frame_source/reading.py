@@ -40,9 +40,9 @@ from foundation_lab.analytics.unparsed_columns import cautions_on_columns
 from foundation_lab.analytics.usage.reading import period_of
 from foundation_lab.prose import Note, code, sentence
 from foundation_lab.recording import dataframes
+from foundation_lab.recording.events import Events
 from foundation_lab.recording.frame_logs import is_of_a_run
 from foundation_lab.recording.overview import cautions_on_run
-from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import SAMPLE
 from foundation_lab.recording.work.kinds import OBSERVED, REQUESTS, kind_of_rows, without_outcomes
 from foundation_lab.tables.roles.log_columns import LogColumns
@@ -62,7 +62,7 @@ _UNKNOWN_FAILURES: Final = Note(
 def read_frame(data: Any, query: Query) -> tuple[Query, Scope, list[Subject]]:
     """Return the query as it applies to a dataframe, its scope and its subjects."""
     frame = data
-    if isinstance(data, Recording):
+    if isinstance(data, Events):
         frame = dataframes.with_facts_of(data, data.frame(SAMPLE))
     require_calls(frame)
     refuse_several(frame)
@@ -76,7 +76,7 @@ def read_frame(data: Any, query: Query) -> tuple[Query, Scope, list[Subject]]:
     if logs.is_log(declared, query):
         return query, *_of_log(logs.imported(rows, query, outcomes), query, cautions)
     reader = _Reader(frame, query, given=rows, rows=declared, cautions=cautions)
-    if isinstance(data, Recording):
+    if isinstance(data, Events):
         reader.cautions += layout.cautions_on_imported_summary(data.facts, query)
     try:
         return query, *reader.read()

@@ -15,11 +15,11 @@ from foundation_lab.telemetry.events.simpy import is_simpy_model
 
 if TYPE_CHECKING:
     from foundation_lab.prose import Note
+    from foundation_lab.recording.events import Events
     from foundation_lab.recording.objectives.declaring import Objective
-    from foundation_lab.recording.recording import Recording
 
 
-def doubt_on(run: Recording, objective: Objective) -> Note | None:
+def doubt_on(run: Events, objective: Objective) -> Note | None:
     """Return the first reason to distrust the value of an objective."""
     if names.is_of_resources(objective.key):
         return doubtful_utilisations(run.facts).get(objective.client)
@@ -32,7 +32,7 @@ def doubt_on(run: Recording, objective: Objective) -> Note | None:
     return next(iter(cautions_on_failures(run, [work.kind.name])), None)
 
 
-def on_limits_beyond_the_run(run: Recording, objectives: list[Objective]) -> list[str]:
+def on_limits_beyond_the_run(run: Events, objectives: list[Objective]) -> list[str]:
     """Flag a latency limit that is longer than the run, such as 500 meant as milliseconds."""
     length = run.horizon[1] - run.horizon[0]
     limits = [each.at_most for each in objectives if names.quantile_of(each.key) is not None]
@@ -50,7 +50,7 @@ def on_limit_in_seconds(limit: float) -> str:
     )
 
 
-def on_unnamed_work(run: Recording, objectives: list[Objective]) -> list[str]:
+def on_unnamed_work(run: Events, objectives: list[Objective]) -> list[str]:
     """Say what an objective without a stream covers, in a run without clients."""
     unnamed = next((objective for objective in objectives if not objective.client), None)
     if unnamed is None or kinds.has_clients(run) or len(kinds.work_of(run)) <= 1:

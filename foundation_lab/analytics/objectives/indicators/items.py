@@ -25,8 +25,8 @@ from foundation_lab.telemetry.resource_facts import GRANTED, HOLDING, WITHDRAWN
 
 if TYPE_CHECKING:
     from foundation_lab.measures.periods import Period
+    from foundation_lab.recording.events import Events
     from foundation_lab.recording.objectives.declaring import Objective
-    from foundation_lab.recording.recording import Recording
 
 
 class Graded(NamedTuple):
@@ -46,14 +46,14 @@ class Graded(NamedTuple):
         return Graded(self.start[chosen], self.end[chosen], self.is_bad[chosen])
 
 
-def period_of(run: Recording, objective: Objective) -> Period:
+def period_of(run: Events, objective: Objective) -> Period:
     """Return the part of a run that an objective covers. An open side is infinite."""
     start = objective.start if objective.has_period else run.facts.warm_up
     until = math.inf if objective.until is None else objective.until
     return -math.inf if start is None else start, until
 
 
-def graded_work(run: Recording, objective: Objective, until: float = math.inf) -> Graded:
+def graded_work(run: Events, objective: Objective, until: float = math.inf) -> Graded:
     """Return the work behind a success rate, an error rate or a share within a deadline.
 
     With `until`, the work is judged as it stood at that earlier end of the run.
@@ -70,7 +70,7 @@ def graded_work(run: Recording, objective: Objective, until: float = math.inf) -
     return Graded(items.start, items.end, is_bad).where(is_good | is_bad)
 
 
-def _waits(run: Recording, objective: Objective, until: float) -> Graded:
+def _waits(run: Events, objective: Objective, until: float) -> Graded:
     """Return the requests that arrived at a resource. One that gave up or was rejected is bad."""
     start, end, phase = _arrivals(run, objective)
     is_over, end = end <= until, np.minimum(end, until)
@@ -78,13 +78,13 @@ def _waits(run: Recording, objective: Objective, until: float) -> Graded:
     return Graded(start, end, is_bad).where(is_bad | (is_over & (phase == GRANTED)))
 
 
-def waits_so_far(run: Recording, objective: Objective) -> np.ndarray:
+def waits_so_far(run: Events, objective: Objective) -> np.ndarray:
     """Return the waits at a resource, with the current age of the requests that still wait."""
     start, end, phase = _arrivals(run, objective)
     return np.asarray((end - start)[phase != WITHDRAWN])
 
 
-def _arrivals(run: Recording, objective: Objective) -> tuple[np.ndarray, np.ndarray, np.ndarray]:
+def _arrivals(run: Events, objective: Objective) -> tuple[np.ndarray, np.ndarray, np.ndarray]:
     """Return the start, the end and the phase of each wait in an objective's period."""
     usage, index = resource_of(run, objective)
     history, place = usage.by_role.history, usage.by_role.places[index]
@@ -99,7 +99,7 @@ def _arrivals(run: Recording, objective: Objective) -> tuple[np.ndarray, np.ndar
     return waits.asked, np.minimum(waits.end, whole_run.horizon[1]), waits.phase
 
 
-def deadline_of(run: Recording, objective: Objective) -> float:
+def deadline_of(run: Events, objective: Objective) -> float:
     """Return the seconds that good work may take, allowing for rounding."""
     deadline = names.deadline_of(objective.key)
     return math.inf if deadline is None else deadline.in_seconds(run.facts.time_unit) + ROUNDING

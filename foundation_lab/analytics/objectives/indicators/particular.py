@@ -17,11 +17,11 @@ from foundation_lab.recording.work.kinds import LEADERLESS, MESSAGES, SESSIONS, 
 from foundation_lab.telemetry.events import coordination, queue
 
 if TYPE_CHECKING:
+    from foundation_lab.recording.events import Events
     from foundation_lab.recording.objectives.declaring import Objective
-    from foundation_lab.recording.recording import Recording
 
 
-def value_of(run: Recording, objective: Objective) -> float | None:
+def value_of(run: Events, objective: Objective) -> float | None:
     """Return such a metric in an objective's period.
 
     Raises:
@@ -42,7 +42,7 @@ def value_of(run: Recording, objective: Objective) -> float | None:
     return float(values.to_numpy().mean()) if len(values) else None
 
 
-def time_to_first_leader(run: Recording, objective: Objective) -> Reading:
+def time_to_first_leader(run: Events, objective: Objective) -> Reading:
     """Return how long an election's members waited for their first leader, or have waited so far.
 
     Raises:
@@ -61,13 +61,13 @@ def time_to_first_leader(run: Recording, objective: Objective) -> Reading:
 
 
 def _selected(
-    run: Recording, objective: Objective, rows: pl.DataFrame, column: str, group: str | None
+    run: Events, objective: Objective, rows: pl.DataFrame, column: str, group: str | None
 ) -> pl.DataFrame:
     rows = rows if group is None else rows.filter(pl.col(column) == group)
     return rows.filter(is_inside(rows["start"].to_numpy(), run.horizon, *period_of(run, objective)))
 
 
-def _reach(run: Recording, sessions: pl.DataFrame) -> pl.Series:
+def _reach(run: Events, sessions: pl.DataFrame) -> pl.Series:
     """Return the share of its goal that each session last reported."""
     progress = run.frame(coordination.PeerProgressed, ["session_id", "reached", "goal"])
     last = progress.unique("session_id", keep="last")

@@ -65,7 +65,7 @@ if TYPE_CHECKING:
     from foundation_lab.analytics.stats.floats import Numbers
     from foundation_lab.measures.metrics import Metric
     from foundation_lab.measures.periods import Period
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
     from foundation_lab.recording.schema import Facts
 
 UNKNOWN_UNIT: Final = (
@@ -85,7 +85,7 @@ _UNKNOWN_WINS: Final = (
 class Meter:
     """Reads metrics from a recording. Those of the same work and period share one `Account`."""
 
-    def __init__(self, run: Recording) -> None:
+    def __init__(self, run: Events) -> None:
         self._run = run
         self._accounts: dict[tuple[Work, Period], Account] = {}
 

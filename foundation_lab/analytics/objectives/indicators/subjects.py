@@ -29,7 +29,7 @@ from foundation_lab.units.formatting import first_few
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
     from foundation_lab.recording.schema import Facts
 
 
@@ -44,7 +44,7 @@ class Subject(NamedTuple):
     group: str | None
 
 
-def stream_of(run: Recording, objective: Objective) -> Subject:
+def stream_of(run: Events, objective: Objective) -> Subject:
     """Return the work of an objective. Streams have the names that `lab.percentiles` prints.
 
     Raises:
@@ -65,7 +65,7 @@ def no_outcomes_in_simpy(declared: Iterable[str]) -> str:
     return f"a SimPy model does not say what a failure is; {HOW_TO_DECLARE}"
 
 
-def _subject_of(run: Recording, objective: Objective) -> Subject:
+def _subject_of(run: Events, objective: Objective) -> Subject:
     name = objective.client
     if entity := _entity_meant_by_journeys(run, objective):
         return Subject(kinds.work_named(run, entity), None)
@@ -87,7 +87,7 @@ def is_workload(facts: Facts, name: str) -> bool:
     return name in (facts.scenario or {}).get("workloads", ())
 
 
-def main_work_without_clients(run: Recording) -> Work | None:
+def main_work_without_clients(run: Events) -> Work | None:
     """Return the main work; if requests only publish, the messages, even without a consumer.
 
     A sweep thus measures the same work in its runs with and without consumers.
@@ -99,7 +99,7 @@ def main_work_without_clients(run: Recording) -> Work | None:
     return Work(MESSAGES, run) if kinds.only_publish(durations, len(durations), published) else work
 
 
-def resource_of(run: Recording, objective: Objective) -> tuple[Usage, int]:
+def resource_of(run: Events, objective: Objective) -> tuple[Usage, int]:
     """Return the usage in an objective's period, and the index of its resource.
 
     Raises:
@@ -118,7 +118,7 @@ def resource_of(run: Recording, objective: Objective) -> tuple[Usage, int]:
     return usage, known.index(objective.client)
 
 
-def usage_in_period(run: Recording, objective: Objective) -> Usage:
+def usage_in_period(run: Events, objective: Objective) -> Usage:
     """Return the usage of all resources in an objective's period."""
     usage = Usage.of(run)
     if not objective.has_period:
@@ -128,7 +128,7 @@ def usage_in_period(run: Recording, objective: Objective) -> Usage:
     return replace(usage, first=first, last=min(last, usage.last))
 
 
-def replica_set_of(run: Recording, objective: Objective) -> dict[str, Any] | None:
+def replica_set_of(run: Events, objective: Objective) -> dict[str, Any] | None:
     """Return the figures of a whole replica set, if an objective names one of them."""
     if (
         objective.key not in OF_REPLICA_SETS
@@ -139,7 +139,7 @@ def replica_set_of(run: Recording, objective: Objective) -> dict[str, Any] | Non
     return next((row for row in rows if row["resource"] == objective.client), None)
 
 
-def _entity_meant_by_journeys(run: Recording, objective: Objective) -> str | None:
+def _entity_meant_by_journeys(run: Events, objective: Objective) -> str | None:
     """Return the declared entity of a SimPy model that ``journeys`` or ``journeys.NAME`` means."""
     declared = declared_work(whole_run(run)) if kinds.has_entities(run) else []
     whose = split(objective.name)[0]
@@ -148,13 +148,13 @@ def _entity_meant_by_journeys(run: Recording, objective: Objective) -> str | Non
     return next((name for name in declared if whose == OF_JOURNEYS + name), None)
 
 
-def _journeys(run: Recording) -> Work:
+def _journeys(run: Events) -> Work:
     if obstacle := kinds.obstacle_to_derived_work(run):
         raise Unmeasurable(f"journeys are unknown: {obstacle}")
     return Work(JOURNEYS, run)
 
 
-def _main_work(run: Recording, key: str) -> Work:
+def _main_work(run: Events, key: str) -> Work:
     if kinds.has_clients(run):
         return Work(REQUESTS, run)
     if is_simpy_model(run.counts):
@@ -173,7 +173,7 @@ def _main_work(run: Recording, key: str) -> Work:
     raise UnknownName(f"{key!r} is ambiguous in this run; name a stream: {choices}")
 
 
-def _other_stream(run: Recording, name: str) -> Subject:
+def _other_stream(run: Events, name: str) -> Subject:
     if name.startswith(f"{JOURNEYS.name}.") or name.endswith(kinds.end_to_end_name("")):
         _journeys(run)  # raises with the reason if there are none
     try:

@@ -14,7 +14,7 @@ import polars as pl
 from foundation_lab.telemetry.events import backend
 
 if TYPE_CHECKING:
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.events import Events
 
 _DIGITS: Final = 9
 """Times are rounded to nanoseconds, so that a request that replaces another does not overlap it."""
@@ -24,14 +24,14 @@ _TOLERANCE: Final = 0.02
 by this share of the busy time. A larger doubt would show in the reported utilisation."""
 
 
-def inferred_busy_seconds(recording: Recording, name: str, slots: int | None) -> float | None:
+def inferred_busy_seconds(recording: Events, name: str, slots: int | None) -> float | None:
     """Return the service time of all requests that have ended; ``None`` if it cannot be told."""
     served = recording.frame(backend.Served, ["service_id", "service_time"]).filter(service_id=name)
     wasted = wasted_seconds(recording, name, slots)
     return None if wasted is None else float(served["service_time"].sum()) + wasted
 
 
-def wasted_seconds(recording: Recording, name: str, slots: int | None) -> float | None:
+def wasted_seconds(recording: Events, name: str, slots: int | None) -> float | None:
     """Return the service time of a backend's abandoned requests; ``None`` if it cannot be told.
 
     If `slots` is not known, it is derived from which requests had to wait.

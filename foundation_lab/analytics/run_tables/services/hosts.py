@@ -22,7 +22,7 @@ from foundation_lab.analytics.run_tables.services.abandoned import inferred_busy
 from foundation_lab.analytics.run_tables.usage import usage_by_name
 from foundation_lab.analytics.streams.latency import Latency
 from foundation_lab.analytics.usage.reading import period_of
-from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.events import Events
 from foundation_lab.telemetry import events as e
 
 MAX_EVENTS_OF_CALLS = 2_000_000
@@ -68,7 +68,7 @@ class Backend(ServiceSummary, frozen=True):
     service_time: Latency = latency(e.backend.Served, "service_time")
 
     @classmethod
-    def others(cls, recording: Recording, names: list[str]) -> Others:
+    def others(cls, recording: Events, names: list[str]) -> Others:
         """Return the use of the slots."""
         found: Others = {}
         for name, usage in usage_by_name(recording, "backend", names).items():
@@ -89,7 +89,7 @@ class Backend(ServiceSummary, frozen=True):
         return found
 
 
-def _per_second(busy: float | None, recording: Recording) -> float | None:
+def _per_second(busy: float | None, recording: Events) -> float | None:
     """Return busy seconds per second of the period that they were counted in."""
     first, last = period_of(recording)
     return busy / (last - first) if busy is not None and last > first else None
@@ -175,7 +175,7 @@ class Server(ServiceSummary, frozen=True):
     duration: Latency = latency(e.server.Finished, "duration")
 
     @classmethod
-    def others(cls, recording: Recording, names: list[str]) -> Others:
+    def others(cls, recording: Events, names: list[str]) -> Others:
         """Return how busy the workers of each server were, and where they waited."""
         found: Others = {}
         if names and len(recording) <= MAX_EVENTS_OF_CALLS:

@@ -21,7 +21,7 @@ from foundation_lab.analytics.run_tables.measures import (
 )
 from foundation_lab.analytics.run_tables.usage import usage_by_name
 from foundation_lab.analytics.streams.latency import Latency, latencies
-from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.events import Events
 from foundation_lab.recording.spans import (
     active_connections,
     capacities,
@@ -63,7 +63,7 @@ class Bulkhead(ServiceSummary, frozen=True):
     wait: Latency = latency(e.bulkhead.Permitted, "wait")
 
     @classmethod
-    def others(cls, recording: Recording, names: list[str]) -> Others:
+    def others(cls, recording: Events, names: list[str]) -> Others:
         """Return the mean number of slots in use."""
         if not names:
             return {}
@@ -113,7 +113,7 @@ class AdaptiveLimit(ServiceSummary, frozen=True):
     wait: Latency = latency(e.adaptive_limit.Permitted, "wait")
 
     @classmethod
-    def others(cls, recording: Recording, names: list[str]) -> Others:
+    def others(cls, recording: Events, names: list[str]) -> Others:
         """Return the extremes and the mean of the limit."""
         if not names:
             return {}
@@ -256,7 +256,7 @@ class Pool(ServiceSummary, frozen=True):
         return str(self.active) + ("" if self.capacity is None else f" of {self.capacity:,}")
 
     @classmethod
-    def others(cls, recording: Recording, names: list[str]) -> Others:
+    def others(cls, recording: Events, names: list[str]) -> Others:
         """Return the capacity and the levels over time."""
         if not names:
             return {}
@@ -330,7 +330,7 @@ class Queue(ServiceSummary, frozen=True):
     wait: Latency = other(Latency())
 
     @classmethod
-    def others(cls, recording: Recording, names: list[str]) -> Others:
+    def others(cls, recording: Events, names: list[str]) -> Others:
         """Return the waits."""
         has_deliveries = e.queue.Delivered.event_name in recording.counts
         waits = latencies(handler_starts(recording), "service_id", "wait") if has_deliveries else {}

@@ -18,8 +18,8 @@ from foundation_lab.analytics.run_tables.measures import (
     ratio,
 )
 from foundation_lab.analytics.streams.latency import Latency
+from foundation_lab.recording.events import Events
 from foundation_lab.recording.excerpt import whole_run
-from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.spans import breaker_spans
 from foundation_lab.telemetry import events as e
 
@@ -68,7 +68,7 @@ class Breaker(ServiceSummary, frozen=True):
         return self.state.replace("_", "-")
 
     @classmethod
-    def others(cls, recording: Recording, names: list[str]) -> Others:  # noqa: ARG003
+    def others(cls, recording: Events, names: list[str]) -> Others:  # noqa: ARG003
         """Return the states of all breakers, also of those without calls."""
         spans = breaker_spans(whole_run(recording))
         if whole_run(recording) is not recording:  # a period does not begin with a closed breaker

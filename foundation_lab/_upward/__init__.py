@@ -1,1 +1,0 @@
-"""Hooks that let lower layers call into higher ones. The root package supplies the functions."""
