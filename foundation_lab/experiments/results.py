@@ -25,8 +25,8 @@ from foundation_lab.experiments import saved
 from foundation_lab.experiments.cautions import cautions_of, sample_size
 from foundation_lab.experiments.cautions.failed_runs import bad_news
 from foundation_lab.experiments.cautions.objective_terms import on_objective_terms
+from foundation_lab.experiments.cells import FRAME_UNITS, IN_UNIT_OF_METRIC
 from foundation_lab.experiments.comparison import objectives, tables
-from foundation_lab.experiments.comparison.cells import FRAME_UNITS, IN_UNIT_OF_METRIC
 from foundation_lab.experiments.comparison.conclusion import cards_of
 from foundation_lab.experiments.comparison.grid import grid_of
 from foundation_lab.experiments.comparison.verdicts import Judged, findings

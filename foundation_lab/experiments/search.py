@@ -31,7 +31,7 @@ from foundation_lab.experiments.cautions import cautions_of
 from foundation_lab.experiments.cautions.coverage import lost_work, uncovered_losses
 from foundation_lab.experiments.cautions.failed_runs import bad_news
 from foundation_lab.experiments.cautions.missed_objectives import on_missed_objectives
-from foundation_lab.experiments.comparison.cells import (
+from foundation_lab.experiments.cells import (
     IN_UNIT_OF_METRIC,
     Range,
     Value,

@@ -13,7 +13,7 @@ from foundation_lab.documents.frames import origin_of, with_units
 from foundation_lab.documents.table import Table
 from foundation_lab.errors import DoubtfulResult, MissingExtra, SimulationFailed, warn
 from foundation_lab.experiments.arguments import scalar
-from foundation_lab.experiments.comparison.cells import FRAME_UNITS
+from foundation_lab.experiments.cells import FRAME_UNITS
 from foundation_lab.experiments.experiment import Experiment, next_seeds
 from foundation_lab.experiments.metrics import names_in
 from foundation_lab.experiments.settings import printable, require_few_enough

@@ -4,23 +4,25 @@ from __future__ import annotations
 
 import sys
 from collections import deque
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast
 from weakref import WeakSet
 
 from foundation_lab.errors import UnknownName
-from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.events import Events
 
 if TYPE_CHECKING:
     from types import FrameType
+
+    from foundation_lab.recording.recording import Recording
 
 _DIGEST_LENGTH: Final = 12
 
 _TAKEN_NAMES: Final = {"analytics", "lab", "rows", "views"}
 """The names that the offered code defines or imports, which would hide a variable."""
 
-_mentioned: Final[WeakSet[Recording]] = WeakSet()
+_mentioned: Final[WeakSet[Events]] = WeakSet()
 
-_unnamed: Final[deque[Recording]] = deque(maxlen=4)
+_unnamed: Final[deque[Events]] = deque(maxlen=4)
 """Keeps the latest recordings that have no variable, as in ``views.explore(lab.run(...))``."""
 
 
@@ -31,7 +33,7 @@ class Code(NamedTuple):
     imports: str = ""
 
 
-def code_for(recording: Recording) -> Code:
+def code_for(recording: Events) -> Code:
     """Return the user's global variable for a recording, or else `code_by_digest`.
 
     Names such as ``_`` and ``_12`` are skipped, because IPython soon reuses or drops them.
@@ -45,7 +47,7 @@ def code_for(recording: Recording) -> Code:
     return code_by_digest(recording)
 
 
-def code_by_digest(recording: Recording) -> Code:
+def code_by_digest(recording: Events) -> Code:
     """Return code that does not depend on any variable's name, for a file."""
     digest = recording.digest[:_DIGEST_LENGTH]
     _mentioned.add(recording)
@@ -72,8 +74,8 @@ def run_with_digest(digest: str) -> Recording:
         True
     """
     for value in (*_mentioned, *_user_variables().values()):
-        if isinstance(value, Recording) and digest and value.digest.startswith(digest):
-            return value
+        if isinstance(value, Events) and digest and value.digest.startswith(digest):
+            return cast("Recording", value)  # no other subclass exists
     raise UnknownName(
         f"No recording with the digest {digest!r} is in memory. Load it or run it again, and "
         "assign it to a variable: run = lab.load(path)."

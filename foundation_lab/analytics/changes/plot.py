@@ -29,6 +29,7 @@ if TYPE_CHECKING:
     from foundation_lab.analytics.changes.result import Change, Changes
     from foundation_lab.charts.drawing.chart import Chart
     from foundation_lab.charts.shapes.scale import Data
+    from foundation_lab.recording.dataframes import Backdrop
 
 _TITLE: Final = "What changed, and for whom"
 _AXIS_NAMES: Final = {
@@ -99,9 +100,10 @@ def _of_simulations(result: Changes, found: Overview) -> Chart:
     if any(panel.metric == "throughput" for panel in found.panels):
         notes.append("throughput is dated by the end")
     span = pl.Series([time for run in found.backdrops for time in run.horizon], dtype=pl.Float64)
+    backdrops: list[Backdrop | None] = [*found.backdrops] or [None]
     runs = [
         TimeColumn(span, in_model_time=write.in_model_time, backdrop=run, unit=write.clock._unit)
-        for run in found.backdrops or [None]
+        for run in backdrops
     ]
     runs[-1].axis = replace(runs[-1].axis, from_zero=True)
     chart = lines(

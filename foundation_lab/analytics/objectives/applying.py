@@ -21,17 +21,17 @@ from foundation_lab.units.model_time import has_unit, with_unit
 if TYPE_CHECKING:
     from types import FrameType
 
-    from foundation_lab.recording.events import Events
+    from foundation_lab.recording.events import AnyRun, Events
     from foundation_lab.units.clock import Moment
 
 
 def with_objectives(
-    run: Events,
+    run: AnyRun,
     at_most: Limits | None,
     at_least: Limits | None,
     start: Moment | None,
     until: Moment | None,
-) -> Events:
+) -> AnyRun:
     """Implement `Recording.with_objectives`."""
     period = _time(run, start, "start"), _time(run, until, "until")
     at_most, at_least = with_limits_on_checks(run, at_most, at_least)

@@ -68,8 +68,7 @@ def resource_usage(usage: pl.DataFrame, about: About) -> Chart:
     if 0 < usage["utilisation"].count() < len(usage):  # it would look like 0 %
         unknown = usage["resource"].filter(usage["utilisation"].is_null())
         notes.append(f"no utilisation is known for {some_names(unknown)}")
-    keys = [name for name in ("run", "resource", "owner", "priority") if name in usage.columns]
-    names = _names(usage, keys)
+    names = _names(usage, [key for key in ("run", "resource", "owner", "priority") if key in usage])
     return bars("Utilisation and waits", names, panels, notes=notes, in_model_time=in_model_time)
 
 

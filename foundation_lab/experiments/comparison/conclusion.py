@@ -11,7 +11,7 @@ from foundation_lab.documents.cells import OutOf, Remarked
 from foundation_lab.documents.table import Column, Table
 from foundation_lab.experiments.cautions.failed_runs import worst_problem
 from foundation_lab.experiments.cautions.run_length import is_saturated, overloaded_work
-from foundation_lab.experiments.comparison.cells import MOST_SETTINGS, Value, formatter_of, unit_of
+from foundation_lab.experiments.cells import MOST_SETTINGS, Value, formatter_of, unit_of
 from foundation_lab.experiments.comparison.objectives import on_close_calls, targets_on
 from foundation_lab.experiments.comparison.parameters import are_alternatives, varied
 from foundation_lab.experiments.comparison.skipped_work import on_skipped_work

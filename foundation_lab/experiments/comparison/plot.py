@@ -12,7 +12,7 @@ from foundation_lab.charts.shapes.lines import lines
 from foundation_lab.charts.shapes.scale import calls_for_logarithms
 from foundation_lab.errors import UnknownName
 from foundation_lab.experiments.bounds import figure_in
-from foundation_lab.experiments.comparison.cells import FRAME_UNITS
+from foundation_lab.experiments.cells import FRAME_UNITS
 from foundation_lab.experiments.comparison.conclusion import listed
 from foundation_lab.experiments.comparison.objectives import targets_on
 from foundation_lab.experiments.comparison.parameters import (

@@ -14,7 +14,7 @@ from foundation_lab.documents import html
 from foundation_lab.documents.blocks import Paragraph, Role
 from foundation_lab.documents.cells import Strong
 from foundation_lab.documents.table import Column, Table
-from foundation_lab.experiments.comparison.cells import Difference, Range, Value, unit_of
+from foundation_lab.experiments.cells import Difference, Range, Value, unit_of
 from foundation_lab.experiments.comparison.verdicts import NEEDS_SEEDS, needs_seeds
 from foundation_lab.units.formatting import count_text
 from foundation_lab.units.values import TEXT

@@ -8,7 +8,7 @@ from foundation_lab.documents.blocks import Paragraph, Role, Section
 from foundation_lab.documents.cells import OutOf, Remarked
 from foundation_lab.documents.table import Column, Table
 from foundation_lab.experiments.bounds import rows_in
-from foundation_lab.experiments.comparison.cells import (
+from foundation_lab.experiments.cells import (
     IN_UNIT_OF_METRIC,
     MOST_SETTINGS,
     Difference,

@@ -11,7 +11,7 @@ from foundation_lab.charts.shapes.curves import Curve, Panel, Span
 from foundation_lab.charts.shapes.grid import Row, grid
 from foundation_lab.charts.shapes.scale import first
 from foundation_lab.charts.shapes.time import time_of
-from foundation_lab.experiments.comparison.cells import MOST_SETTINGS
+from foundation_lab.experiments.cells import MOST_SETTINGS
 from foundation_lab.experiments.comparison.verdicts import TimeSeries
 from foundation_lab.units.values import PER_SECOND, Formatter
 

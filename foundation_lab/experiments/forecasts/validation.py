@@ -18,7 +18,7 @@ from foundation_lab.documents.card import Card
 from foundation_lab.documents.cells import Worded
 from foundation_lab.documents.result import Result
 from foundation_lab.documents.table import Column, Table
-from foundation_lab.experiments.comparison.cells import Range, Value, unit_of, with_frame
+from foundation_lab.experiments.cells import Range, Value, unit_of, with_frame
 from foundation_lab.experiments.forecasts.ranges import meaning, range_of
 from foundation_lab.experiments.settings import printable
 from foundation_lab.units.formatting import count_text, share_text

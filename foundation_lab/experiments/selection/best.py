@@ -10,7 +10,7 @@ import polars as pl
 from foundation_lab._interface.suggestions import refuse_unknown_keywords
 from foundation_lab.documents.frames import with_units
 from foundation_lab.documents.result import Result
-from foundation_lab.experiments.comparison.cells import FRAME_UNITS
+from foundation_lab.experiments.cells import FRAME_UNITS
 from foundation_lab.experiments.selection.wording import card_of
 
 if TYPE_CHECKING:

@@ -10,7 +10,7 @@ from foundation_lab.documents.card import Card
 from foundation_lab.documents.cells import Strong, Worded
 from foundation_lab.documents.table import Column, Table
 from foundation_lab.experiments.cautions import sample_size
-from foundation_lab.experiments.comparison.cells import (
+from foundation_lab.experiments.cells import (
     IN_UNIT_OF_METRIC,
     MOST_SETTINGS,
     Difference,
