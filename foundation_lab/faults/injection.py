@@ -13,6 +13,7 @@ from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.errors import SchedulingError
 from foundation_lab.faults.environment_faults import Crash, RollingDeploy
 from foundation_lab.faults.fault import Fault, Injection
+from foundation_lab.faults.request_faults import Partition
 from foundation_lab.faults.schedules import Once, When, first_chance
 from foundation_lab.faults.service_faults import CapacityLoss
 from foundation_lab.simulation.ending.foreign import warn_if_foreign
@@ -20,7 +21,7 @@ from foundation_lab.units.instants import reached
 from foundation_lab.units.quantities import Seconds, checks_itself, converts_arguments
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Iterator, Sequence
 
     from foundation_lab.faults.fault import Wrong
     from foundation_lab.simulation.engine import Simulation
@@ -68,7 +69,7 @@ def inject(
     Args:
         sim: The simulation.
         target: A service, workload, clock, agent, mailbox or network link, a list of these, or a
-            `Node` to target the services on that node.
+            `Node` to target the services on that node. A `Partition` with groups needs a network.
         faults: A fault, such as ``Latency(delay=0.5)``, or a list of faults.
         when: A schedule, such as ``Window(start=60, duration=30)``. By default, each fault uses its
             own `start` and `duration`.
@@ -223,7 +224,19 @@ def _own_schedule(fault: Fault, target: Any) -> When:
     return Once(at=fault.start, duration=fault.duration)
 
 
+def groups_of(fault: Fault) -> Sequence[Sequence[str]] | None:
+    """Return the groups into which a fault splits a network, if it does."""
+    return fault.groups if isinstance(fault, Partition) else None
+
+
 def _targets(sim: Simulation, target: Any, fault: Fault) -> list[Any]:
+    if (groups := groups_of(fault)) is not None:
+        if not hasattr(target, "_split"):
+            raise ValueError(
+                "A partition with groups= splits a whole network. Inject it into the Network, or "
+                "omit groups=."
+            )
+        return [target._split(groups)]
     if isinstance(target, Node):
         there = [c for c in sim.components.values() if getattr(c, "node", None) == target.name]
         found = [each for each in there if misfit(fault, each) is None]

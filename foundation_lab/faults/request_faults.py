@@ -3,7 +3,10 @@
 from __future__ import annotations
 
 import math
+from collections.abc import Collection, Sequence
 from typing import TYPE_CHECKING, Any, ClassVar
+
+from msgspec.structs import force_setattr
 
 from foundation_lab.distributions.distribution import Distribution
 from foundation_lab.faults.fault import Impairment, drawn, seconds_are_wrong, share_is_wrong
@@ -231,6 +234,10 @@ class Partition(Loss, frozen=True, kw_only=True):
     A request is lost if it is sent during the fault. A response is lost if it is returned during
     the fault.
 
+    Attributes:
+        groups: Splits a network of agents instead, as in ``[["n1"], ["n0", "n2"]]``. Messages
+            between different groups are dropped, and an agent in no group keeps all its links.
+
     Examples:
         >>> from foundation_lab import Backend, Partition, Simulation, Window, inject, request
         >>> sim = Simulation(seed=1)
@@ -241,6 +248,40 @@ class Partition(Loss, frozen=True, kw_only=True):
     """
 
     kind: ClassVar[str] = "partition"
+
+    groups: Sequence[Sequence[str]] | None = None
+
+    def __post_init__(self) -> None:
+        """Convert the groups to tuples, so that the fault is hashable."""
+        if self.groups is not None:
+            force_setattr(self, "groups", _as_groups(self.groups))
+        Loss.__post_init__(self)
+
+    def wrong(self) -> Iterator[Wrong]:
+        """Return the invalid parameters."""
+        yield from Loss.wrong(self)
+        if self.groups is None:
+            return
+        names = [name for group in self.groups for name in group]
+        if len(self.groups) < 2 or not all(self.groups):
+            yield "groups", self.groups, "Expected at least two groups, none of them empty."
+        elif len(set(names)) < len(names):
+            yield "groups", self.groups, "List each agent only once."
+
+
+def _as_groups(given: Any) -> tuple[tuple[str, ...], ...]:
+    def is_list(value: object) -> bool:
+        return isinstance(value, Collection) and not isinstance(value, str)
+
+    is_nested = is_list(given) and all(map(is_list, given))
+    if not (is_nested and all(isinstance(name, str) for group in given for name in group)):
+        raise TypeError(
+            f"groups={given!r} is invalid. Pass lists of agents' names, as in [['a'], ['b', 'c']]."
+        )
+    # The order of a set differs between processes, and would reach the recording.
+    return tuple(
+        tuple(sorted(each) if isinstance(each, set | frozenset) else each) for each in given
+    )
 
 
 class Duplication(RequestFault, frozen=True, kw_only=True):

@@ -11,7 +11,7 @@ from collections import Counter
 from typing import TYPE_CHECKING, Any
 
 from foundation_lab.errors import nearest
-from foundation_lab.faults.injection import misfit
+from foundation_lab.faults.injection import groups_of, misfit
 from foundation_lab.units.formatting import first_few
 
 if TYPE_CHECKING:
@@ -32,9 +32,13 @@ def targets_for(sim: Simulation, fault: Fault) -> dict[str, Any]:
 def targets_named(sim: Simulation, name: str, fault: Fault) -> list[Any]:
     """Return what a fault on `name` strikes: one target, the replicas of a set, or a link's sides.
 
+    A partition with groups strikes the network of its agents, which needs no name.
+
     Raises:
         ValueError: The name is unknown or ambiguous, or its owner does not support the fault.
     """
+    if (groups := groups_of(fault)) is not None:
+        return [_network_of(sim, name, [agent for group in groups for agent in group])]
     named = [each for each in _everything(sim) if name in {each.name, full_name(each)}]
     if not named and (links := _links(sim, name)):
         return links
@@ -89,6 +93,15 @@ def _everything(sim: Simulation) -> list[Any]:
 
 def _of_kind(sim: Simulation, kind: str) -> list[Any]:
     return [each for each in sim.components.values() if each.kind == kind]
+
+
+def _network_of(sim: Simulation, name: str, agents: list[str]) -> Any:
+    """Return the network that has most of the agents; it refuses those that it lacks."""
+    networks = [each for each in _of_kind(sim, "network") if name in {"", each.name}]
+    if not networks:
+        problem = f"{name!r} is no network. Omit service=" if name else "the model has no network"
+        raise ValueError(f"Cannot inject a partition with groups=: {problem}.")
+    return max(networks, key=lambda each: len(set(agents).intersection(each.addresses)))
 
 
 def _links(sim: Simulation, name: str) -> list[Any]:

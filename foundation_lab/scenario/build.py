@@ -14,7 +14,12 @@ from foundation_lab.scenario.checks.fault_targets import (
     nodes_of,
 )
 from foundation_lab.scenario.checks.volume import call_rates
-from foundation_lab.scenario.sections.faults import ClockSkewSpec, LoadStepSpec, OnServices
+from foundation_lab.scenario.sections.faults import (
+    ClockSkewSpec,
+    LoadStepSpec,
+    OnServices,
+    PartitionSpec,
+)
 from foundation_lab.scenario.services.recorded_times import REPLAYING, ServiceTimes
 from foundation_lab.scenario.services.server import with_endpoints
 from foundation_lab.scenario.services.service import Parts, call_through
@@ -150,6 +155,8 @@ def _schedule(
             target = parts[section.workload]
         case ClockSkewSpec():
             target = [NodeClock.of(sim, name) for name in _clocks_of(section)]
+        case PartitionSpec(groups=[*_]):
+            (target,) = targets_named(sim, "", fault)
         case OnServices(node=str(node)):
             target = Node(node)
         case OnServices(services=[*names]):

@@ -19,9 +19,10 @@ from foundation_lab.faults import (
 )
 from foundation_lab.faults.impairments import SLOWING
 from foundation_lab.telemetry import events
+from foundation_lab.units.formatting import first_few
 
 if TYPE_CHECKING:
-    from collections.abc import Collection, Iterable
+    from collections.abc import Collection, Iterable, Sequence
 
     from foundation_lab.agents.network.message import Message
     from foundation_lab.agents.network.network import Network
@@ -41,6 +42,9 @@ OF_MAILBOXES: Final[tuple[type[Fault], ...]] = (*OF_LINKS, LostResponse)
 OF_AGENTS: Final[tuple[type[Fault], ...]] = (*OF_MAILBOXES, Pause, *SLOWING)
 """The faults of an agent with a behaviour."""
 
+_MOST_NAMED: Final = 4
+"""The name of a split lists this many agents of each group. Its event has all of them."""
+
 
 class Effect(NamedTuple):
     """What the faults do to a message.
@@ -57,14 +61,26 @@ class Effect(NamedTuple):
 
 
 class Impaired(dict[Place, Impairments]):
-    """The agents and links of a network that have faults now."""
+    """The agents and links of a network that have faults now, and the agents in a `Split`."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._splits: list[Split] = []
 
     def renew(self, place: Place, impairments: Impairments) -> None:
         """Add or remove an agent or a link after a change of its faults."""
-        if impairments.active:
+        if impairments.active or any(place in split.group_of for split in self._splits):
             self[place] = impairments
         else:
             self.pop(place, None)
+
+    def renew_split(self, split: Split) -> None:
+        """Add or remove a split after a change of its faults."""
+        self._splits = [each for each in self._splits if each is not split]
+        if split.impairments.active:
+            self._splits.append(split)
+        for address in split.group_of:
+            self.renew(address, self.get(address, Impairments()))
 
     def touches(self, sender: str, to: str) -> bool:
         """Return whether a link or one of its ends has a fault."""
@@ -74,7 +90,7 @@ class Impaired(dict[Place, Impairments]):
         """Return what the faults do to a message that is being sent."""
         link = sender, to
         cut = self._draw(link, Partition) + self._draw(sender, Partition)
-        cut += self._draw(to, Partition)
+        cut += self._draw(to, Partition) + self._draw_splits(sender, to)
         lost = self._draw(link, LostRequest) + self._draw(to, LostRequest)
         lost += self._draw(sender, LostResponse)
         late = self._draw(link, Latency) + self._draw(to, Latency)
@@ -90,7 +106,18 @@ class Impaired(dict[Place, Impairments]):
         sent = message.sent_at, message.cause
         places: tuple[Place, ...] = (message.sender, message.to), message.sender, message.to
         struck = [each for place in places for each in self._draw(place, Partition, sent)]
+        struck += self._draw_splits(message.sender, message.to, sent)
         return "partition" if struck else None
+
+    def _draw_splits(
+        self, sender: str, to: str, since: tuple[float, int] = (-math.inf, 0)
+    ) -> list[Injection]:
+        return [
+            injection
+            for split in self._splits
+            if _are_apart(split.group_of, sender, to)
+            for injection in split.impairments.draw_struck(Partition, since=since)
+        ]
 
     def _draw(
         self, place: Place, kind: type[Fault], since: tuple[float, int] = (-math.inf, 0)
@@ -122,6 +149,33 @@ class Direction:
 
     def __repr__(self) -> str:
         return f"<link {self.name}>"
+
+
+class Split:
+    """The links between groups of addresses, as the target of ``Partition(groups=...)``.
+
+    Attributes:
+        name: Such as ``n1 | n0, n2``.
+        group_of: The number of each address's group.
+        impairments: The active faults.
+    """
+
+    kind: ClassVar[str] = "split"
+
+    def __init__(self, network: Network, groups: Sequence[Sequence[str]]) -> None:
+        self.name = " | ".join(first_few(group, _MOST_NAMED) for group in groups)
+        self.group_of = {name: number for number, group in enumerate(groups) for name in group}
+        self.impairments = Impairments(OF_LINKS)
+        self._network = network
+
+    def fault_changed(self) -> None:
+        """Apply a change of the faults."""
+        self._network.impaired.renew_split(self)
+
+
+def _are_apart(group_of: dict[str, int], sender: str, to: str) -> bool:
+    here, there = group_of.get(sender), group_of.get(to)
+    return here is not None and there is not None and here != there
 
 
 # -- Partitions and losses of the whole network ----------------------------------------------------
@@ -201,8 +255,7 @@ class Disturbances:
 
     def cuts(self, sender: str, to: str) -> bool:
         """Return whether the link between two addresses is cut."""
-        here, there = self._group_of.get(sender), self._group_of.get(to)
-        return here is not None and there is not None and here != there
+        return _are_apart(self._group_of, sender, to)
 
     def part(self, groups: Iterable[Iterable[str]], addresses: Collection[str]) -> None:
         """Cut all links between addresses of different groups; replaces an active partition.

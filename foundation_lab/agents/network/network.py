@@ -10,7 +10,13 @@ from typing import TYPE_CHECKING, Any, ClassVar
 import msgspec
 
 from foundation_lab._core import accelerated
-from foundation_lab.agents.network.faults import Direction, Disturbances, Impaired, probability
+from foundation_lab.agents.network.faults import (
+    Direction,
+    Disturbances,
+    Impaired,
+    Split,
+    probability,
+)
 from foundation_lab.agents.network.link import Delivery, Link
 from foundation_lab.agents.network.mailbox import Mailbox
 from foundation_lab.agents.network.message import Message, copied, described, differ, unknown
@@ -520,6 +526,17 @@ class Network:
             UnknownName: An address was never connected.
             ValueError: An address is in two groups, or there are fewer than two groups.
         """
+        parts = self._with_coordinators(groups)
+        self._has_cuts = True
+        self._disturbances.part(parts, self._endpoints)
+
+    def _split(self, groups: Iterable[Iterable[str]]) -> Split:
+        """Return the target of a `Partition` with groups."""
+        parts = self._with_coordinators(groups)
+        self._require(*(address for part in parts for address in part))
+        return Split(self, parts)
+
+    def _with_coordinators(self, groups: Iterable[Iterable[str]]) -> list[list[str]]:
         parts = [_addresses(group, self._endpoints) for group in groups]
         named = {address for part in parts for address in part}
         if parts:
@@ -528,8 +545,7 @@ class Network:
                 for address, endpoint in self._endpoints.items()
                 if getattr(endpoint, "kind", None) == "coordinator" and address not in named
             ]
-        self._has_cuts = True
-        self._disturbances.part(parts, self._endpoints)
+        return parts
 
     def heal(self) -> None:
         """End the partition, if there is one."""

@@ -12,13 +12,16 @@ from foundation_lab.scenario.sections.faults import (
     LastingSection,
     LoadStepSpec,
     OnServices,
+    PartitionSpec,
     QueueRedriveSpec,
     RollingDeploySpec,
 )
 
 
 def _section_of(fault: type[faults.Fault], time: type[FaultSection]) -> type[FaultSection]:
-    """Return the section class for a fault of services without keys beyond its fields."""
+    """Return the section class for a fault of services."""
+    if fault is faults.Partition:
+        return PartitionSpec
     return new_class(f"{fault.__name__}Spec", (OnServices, time), {"of": fault})
 
 

@@ -24,6 +24,7 @@ from foundation_lab.scenario.schema.section import (
 from foundation_lab.scenario.schema.table_section import tables_in
 from foundation_lab.telemetry.event import Event, catalogue, fields_of
 from foundation_lab.telemetry.pattern import matcher
+from foundation_lab.units.formatting import joined
 
 # -- Schedules -------------------------------------------------------------------------------------
 
@@ -199,6 +200,8 @@ class InstantSection(FaultSection):
 class OnServices(FaultSection):
     """Base class of faults that affect services, agents or links, or all services on a node."""
 
+    target_keys: ClassVar[tuple[str, ...]] = ("service", "services", "node")
+
     service: Target | None = None
     """Service, agent, or link between agents (`a -> b`, or `a <-> b` for both directions) that the
     fault affects."""
@@ -209,14 +212,15 @@ class OnServices(FaultSection):
 
     @model_validator(mode="after")
     def _has_one_target(self) -> Self:
-        given = [key for key in ("service", "services", "node") if getattr(self, key) is not None]
+        given = [key for key in self.target_keys if getattr(self, key) is not None]
         if len(given) != 1:
             what = (
                 f"{' and '.join(given)} are mutually exclusive"
                 if given
                 else "The fault has no target"
             )
-            raise ValueError(f"{what}. Specify exactly one of 'service', 'services' and 'node'.")
+            keys = joined([repr(key) for key in self.target_keys])
+            raise ValueError(f"{what}. Specify exactly one of {keys}.")
         names = self.services or []
         refuse(
             (("services", number), f"{name!r} is listed twice. Remove the duplicate.")
@@ -267,6 +271,21 @@ class RollingDeploySpec(OnServices, InstantSection, of=faults.RollingDeploy):
                 "downtime. Remove it."
             )
             yield ("down_for",), message
+
+
+class PartitionSpec(OnServices, LastingSection, of=faults.Partition):
+    """Drops all requests and responses. They are not recovered when the partition heals."""
+
+    target_keys: ClassVar[tuple[str, ...]] = (*OnServices.target_keys, "groups")
+
+    groups: list[list[Name]] | None = None
+
+    def targets(self) -> Iterator[tuple[DataPath, str]]:
+        """Yield the name of each target, with its path in the fault."""
+        yield from super().targets()
+        for number, group in enumerate(self.groups or ()):
+            for place, name in enumerate(group):
+                yield ("groups", number, place), name
 
 
 class QueueRedriveSpec(OnServices, InstantSection, of=faults.QueueRedrive):
