@@ -41,6 +41,7 @@ _FREE_TEXTS: Final = frozenset(
     {
         "error",
         "text",
+        "rule",
         "notes",
         "figures",
         "defects",

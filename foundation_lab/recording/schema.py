@@ -9,6 +9,7 @@ from copy import deepcopy
 from typing import Any, Final
 
 import msgspec
+from msgspec.structs import force_setattr
 
 from foundation_lab.prose import Note
 from foundation_lab.recording.followed_work import Estimate, FollowedWork, LaterWork
@@ -132,16 +133,29 @@ class Defect(msgspec.Struct, frozen=True):
         kind: ``bug`` for an exception that nothing handled, ``violation`` for a monitor's property
             or a component's invariant, or ``unstarted`` for a call that lacks ``yield from``.
         text: What was found, in whole sentences.
+        rule: What was broken, in the same words in every run that breaks it: the name of a
+            monitor's property, ``An invariant of backend 'db'``, or an exception's type and line.
+        time: The virtual time of the last event of the counterexample, if there is one.
     """
 
     kind: str
     text: str
+    rule: str = ""
+    time: float | None = None
+
+    def __post_init__(self) -> None:
+        """Give a defect without a rule, as up to 0.10.0, the one in its text."""
+        if not self.rule:
+            pattern = r"(?:The rule '(.*?)'|(An invariant of .*?)) (?:was|is) violated"
+            found = re.match(pattern, self.text)
+            force_setattr(self, "rule", (found and (found[1] or found[2])) or self.text)
 
     @property
     def _rule(self) -> str | None:
         """The subject of a violation, such as ``The rule 'a term has one leader'``."""
-        found = re.match(r"(The rule '.*?'|An invariant of .*?) (?:was|is) violated", self.text)
-        return found[1] if found else None
+        if self.text.startswith("The rule '"):
+            return f"The rule '{self.rule}'"
+        return self.rule if self.text.startswith("An invariant of ") else None
 
 
 COUNTEREXAMPLE: Final = " Counterexample: "

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from contextlib import nullcontext
-from typing import TYPE_CHECKING, Any, Final, Protocol
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol
 
 from foundation_lab.errors import EstimatedSuccess, ModelDefect, warn, warn_without_failing
 from foundation_lab.simulation.ending.foreign import ForeignUse
@@ -32,10 +32,18 @@ _MOST_DEFECTS_PER_KIND: Final = 10
 """Further defects are dropped, because one mistake can break each of a thousand components."""
 
 
+class Breach(NamedTuple):
+    """The fields of a `Defect`, before secrets are removed from them."""
+
+    text: str
+    rule: str = ""
+    time: float | None = None
+
+
 class Checker(Protocol):
     """The part of a monitor's interface that `Ending` uses."""
 
-    def end_run(self, *, warns: bool) -> list[str]:
+    def end_run(self, *, warns: bool) -> list[Breach]:
         """Describe each violation that the user's code has not already retrieved."""
 
 
@@ -103,7 +111,7 @@ class Ending:
 
     def note_rule(self, name: str, hits: int | None) -> None:
         """Add one of the `rules`, under the name that its defect would have."""
-        (defect,) = as_defects("violation", [f"The rule '{name}' was violated"])
+        (defect,) = as_defects("violation", [Breach(f"The rule '{name}' was violated", name)])
         self.rules[defect._rule or defect.text] = hits
 
     def advise(self, message: str, category: type[Warning]) -> None:
@@ -180,7 +188,8 @@ class Ending:
             if where not in defects and len(defects) < _MOST_DEFECTS_PER_KIND:
                 who = f"The task {task.get_name()!r}" if is_task else "A callback"
                 sentence = f"{who} died of a bug{where}: {_error_text(bug)}"
-                (defects[where],) = as_defects("bug", [sentence])
+                rule = f"{type(bug).__name__}{where}"
+                (defects[where],) = as_defects("bug", [Breach(sentence, rule)])
         self._dead = {
             defect: tasks_at[where]
             for where, defect in defects.items()
@@ -188,25 +197,28 @@ class Ending:
         }
         return list(defects.values())
 
-    def _violated_rules(self) -> Iterator[str]:
+    def _violated_rules(self) -> Iterator[str | Breach]:
         while self.monitors:
             try:
                 yield from self.monitors.pop(0).end_run(warns=self.purpose == "run")
             except Warning:  # the user has turned warnings into errors
                 raise
             except Exception as error:  # noqa: BLE001  (a bug in a rule must not lose the run)
-                yield f"A rule could not be checked{_where(error)}: {_error_text(error)}"
+                problem = f"A rule could not be checked{_where(error)}"
+                yield Breach(f"{problem}: {_error_text(error)}", problem)
 
-    def _violated_invariants(self) -> Iterator[str]:
+    def _violated_invariants(self) -> Iterator[str | Breach]:
         if self._sim.failure is not None:  # the exception may have left a change half done
             return
         for component in list(self._sim.components.values()):
             name = f"{component.kind} {component.name!r}"
             try:
                 for violation in getattr(component, "violations", list)() or ():
-                    yield f"An invariant of {name} is violated at the end: {violation}"
+                    rule = f"An invariant of {name}"
+                    yield Breach(f"{rule} is violated at the end: {violation}", rule)
             except Exception as error:  # noqa: BLE001  (a bug in a check must not lose the run)
-                yield f"The invariants of {name} could not be checked: {_error_text(error)}"
+                problem = f"The invariants of {name} could not be checked"
+                yield Breach(f"{problem}: {_error_text(error)}", problem)
 
 
 def warn_of_defects(defects: Sequence[Defect]) -> None:
@@ -226,14 +238,19 @@ def warn_of_estimates(estimates: Sequence[Estimate]) -> None:
         warn_without_failing(caution_on(estimates), EstimatedSuccess)
 
 
-def as_defects(kind: str, sentences: Iterable[str]) -> Iterator[Defect]:
+def as_defects(kind: str, found: Iterable[str | Breach]) -> Iterator[Defect]:
     """Convert the first few distinct messages to one-line defects, with secrets removed."""
-    for sentence in list(dict.fromkeys(sentences))[:_MOST_DEFECTS_PER_KIND]:
+    for each in list(dict.fromkeys(found))[:_MOST_DEFECTS_PER_KIND]:
         from foundation_lab.recording.schema import Defect
-        from foundation_lab.recording.texts.secrets import without_secrets
 
-        line = " ".join(sentence.encode(errors="replace").decode().split())
-        yield Defect(kind, without_secrets(line).removesuffix(".") + ".")
+        text, rule, time = Breach(each) if isinstance(each, str) else each
+        yield Defect(kind, _as_line(text).removesuffix(".") + ".", _as_line(rule), time)
+
+
+def _as_line(text: str) -> str:
+    from foundation_lab.recording.texts.secrets import without_secrets
+
+    return without_secrets(" ".join(text.encode(errors="replace").decode().split()))
 
 
 def _is_unawaited(task: object) -> bool:

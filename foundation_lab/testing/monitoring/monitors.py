@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any, Self
 
 from foundation_lab.errors import DoubtfulRuntimeWarning, UnknownName, warn
 from foundation_lab.recording.replay import records
+from foundation_lab.simulation.ending.ending import Breach
 from foundation_lab.telemetry.application import EMITTING, receiver, receiving
 from foundation_lab.telemetry.pattern import StoredName, class_of_table
 from foundation_lab.testing.audit_notes import note_open_end
@@ -245,8 +246,8 @@ class Monitor:
         finally:
             self.detach()
 
-    def end_run(self, *, warns: bool) -> list[str]:
-        """Return a sentence on each violation that the program has not read, for the `Ending`.
+    def end_run(self, *, warns: bool) -> list[Breach]:
+        """Return each violation that the program has not read, for the `Ending`.
 
         A model runs until a time, whatever is under way, so a case that is cut off is no violation.
 
@@ -274,7 +275,15 @@ class Monitor:
         verdicts = self._last or self._verdicts()
         self._note_rules(verdicts)
         unread = _unread(verdicts, self._read)
-        return [sentence_on(one) for one in unread if not one.holds and one.name not in cut_off]
+        return [
+            Breach(
+                sentence_on(one),
+                one.name,
+                one.counterexample[-1].time if one.counterexample else None,
+            )
+            for one in unread
+            if not one.holds and one.name not in cut_off
+        ]
 
     def warn_of_unseen(self) -> None:
         """Warn of a `sometimes` whose event did not come, in a test that has no other run."""
