@@ -135,13 +135,15 @@ class Defect(msgspec.Struct, frozen=True):
         text: What was found, in whole sentences.
         rule: What was broken, in the same words in every run that breaks it: the name of a
             monitor's property, ``An invariant of backend 'db'``, or an exception's type and line.
-        time: The virtual time of the last event of the counterexample, if there is one.
+        time: When a monitor's rule broke, if that is known: at an event, or when one was due.
+        events: The sequence numbers of the events of the counterexample.
     """
 
     kind: str
     text: str
     rule: str = ""
     time: float | None = None
+    events: tuple[int, ...] = ()
 
     def __post_init__(self) -> None:
         """Give a defect without a rule, as up to 0.10.0, the one in its text."""

@@ -33,11 +33,17 @@ _MOST_DEFECTS_PER_KIND: Final = 10
 
 
 class Breach(NamedTuple):
-    """The fields of a `Defect`, before secrets are removed from them."""
+    """The fields of a `Defect`, before secrets are removed from them.
+
+    The `counterexample` continues the text. It is already masked, value by value, and the patterns
+    for free text would hide ``token=734`` too.
+    """
 
     text: str
     rule: str = ""
     time: float | None = None
+    events: tuple[int, ...] = ()
+    counterexample: str = ""
 
 
 class Checker(Protocol):
@@ -241,10 +247,13 @@ def warn_of_estimates(estimates: Sequence[Estimate]) -> None:
 def as_defects(kind: str, found: Iterable[str | Breach]) -> Iterator[Defect]:
     """Convert the first few distinct messages to one-line defects, with secrets removed."""
     for each in list(dict.fromkeys(found))[:_MOST_DEFECTS_PER_KIND]:
-        from foundation_lab.recording.schema import Defect
+        from foundation_lab.recording.schema import COUNTEREXAMPLE, Defect
 
-        text, rule, time = Breach(each) if isinstance(each, str) else each
-        yield Defect(kind, _as_line(text).removesuffix(".") + ".", _as_line(rule), time)
+        breach = Breach(each) if isinstance(each, str) else each
+        text = _as_line(breach.text).removesuffix(".") + "."
+        if breach.counterexample:
+            text += f"{COUNTEREXAMPLE}{breach.counterexample}."
+        yield Defect(kind, text, _as_line(breach.rule), breach.time, breach.events)
 
 
 def _as_line(text: str) -> str:

@@ -147,6 +147,13 @@ class Machine:
         """Return whether an event that is missing at `end` may well come in a longer run."""
         return False
 
+    def broken_at(self, violated: Verdict, end: float) -> float | None:
+        """Return when a violation became certain, unless that was only at the `end` of the run."""
+        if violated.counterexample:
+            return violated.counterexample[-1].time
+        due = self._start + self.time_limit
+        return due if due <= end else None
+
     # -- for subclasses ------------------------------------------------------------------------
 
     def _take(self, record: Record) -> None:
@@ -327,6 +334,11 @@ class LeadsTo(Machine):
             return False
         age = end - self._waiting.oldest.time
         return age <= max(_PATIENCE * self._longest_wait, (end - self._start) / _PATIENCE)
+
+    def broken_at(self, violated: Verdict, end: float) -> float | None:
+        """Return when the response was due, if it had a time limit."""
+        due = violated.counterexample[0].time + self.time_limit
+        return due if due <= end else None
 
     def guard(self, subject: Subject, idle: str | None, short: str | None = None) -> bool:
         """Also warn in strict mode of open cases, unless a model was cut off under load."""

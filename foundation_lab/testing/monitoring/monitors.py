@@ -11,7 +11,6 @@ from typing import TYPE_CHECKING, Any, Self
 
 from foundation_lab.errors import DoubtfulRuntimeWarning, UnknownName, warn
 from foundation_lab.recording.replay import records
-from foundation_lab.simulation.ending.ending import Breach
 from foundation_lab.telemetry.application import EMITTING, receiver, receiving
 from foundation_lab.telemetry.pattern import StoredName, class_of_table
 from foundation_lab.testing.audit_notes import note_open_end
@@ -23,7 +22,7 @@ from foundation_lab.testing.expecting.pending import attempt, gather, is_kept, k
 from foundation_lab.testing.following.missed_events import Doubt
 from foundation_lab.testing.following.real_time import LATE_IN_REAL_TIME, Stopwatch, real_time_of
 from foundation_lab.testing.formatting import record_lines
-from foundation_lab.testing.monitoring.counterexamples import sentence_on
+from foundation_lab.testing.monitoring.counterexamples import breach_of
 from foundation_lab.testing.monitoring.machines import Never
 from foundation_lab.testing.monitoring.message_history import Traffic, message_history
 from foundation_lab.testing.monitoring.properties import as_property
@@ -38,6 +37,7 @@ if TYPE_CHECKING:
 
     from foundation_lab.recording.inputs import DataPath
     from foundation_lab.recording.recording import Recording
+    from foundation_lab.simulation.ending.ending import Breach
     from foundation_lab.simulation.engine import Simulation
     from foundation_lab.telemetry.record import Invariant, Record
     from foundation_lab.testing.monitoring.machines import Machine, Property, Verdict
@@ -276,13 +276,9 @@ class Monitor:
         self._note_rules(verdicts)
         unread = _unread(verdicts, self._read)
         return [
-            Breach(
-                sentence_on(one),
-                one.name,
-                one.counterexample[-1].time if one.counterexample else None,
-            )
-            for one in unread
-            if not one.holds and one.name not in cut_off
+            breach_of(one, machine.broken_at(one, end))
+            for machine, one in zip(self._machines, verdicts, strict=True)
+            if one in unread and not one.holds and one.name not in cut_off
         ]
 
     def warn_of_unseen(self) -> None:
