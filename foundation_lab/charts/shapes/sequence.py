@@ -1,9 +1,10 @@
-"""A sequence diagram: a lifeline for each agent, and a row for each message or outage."""
+"""A sequence diagram: a lifeline for each agent, and a row for each message, outage or event."""
 
 from __future__ import annotations
 
 import re
 from bisect import bisect_left, bisect_right
+from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias
 
 import msgspec
@@ -34,6 +35,16 @@ _Parts: TypeAlias = tuple[list[dict[str, Any]], dict[str, Any]]
 
 _COLOURS: Final = {"handled": GREEN, "waiting": BLUE, "in_flight": GREY, "dropped": RED}
 
+_ON_LIFELINE: Final = {
+    "state": ("change of state", BLUE, "square"),
+    "event": ("event", BLACK, "diamond"),
+    "culprit": ("violating event", RED, "diamond"),
+}
+"""The kinds of rows that mark one lifeline, with their name in the legend, colour and symbol."""
+
+_ABOVE_NAMES: Final = 16
+"""The pixels above a diagram whose title is the heading of its section."""
+
 _LONG_NUMBER: Final = re.compile(r"(?<![\w.])\d+\.\d{5,}(?!\d|\.\d)")
 """A number with more decimals than people write, which is not part of a name or a version."""
 
@@ -45,11 +56,12 @@ class Row(msgspec.Struct, frozen=True):
     """One row of a diagram.
 
     Attributes:
-        kind: ``message``, ``down``, ``up``, ``fold`` or ``note``.
+        kind: ``message``, ``down``, ``up``, ``fold``, ``note``, ``verdict``, or a key of
+            `_ON_LIFELINE`.
         time: Its time in seconds; of a fold, that of its first message.
         text: Its plain text.
         data: For a message, its row of `analytics.messages`, or at least `from`, `to`, `kind`,
-            `body`, `outcome`, `reason` and `arrived`. For an outage or a restart, the `agent_id`.
+            `body`, `outcome`, `reason` and `arrived`. For a row on one lifeline, the `agent_id`.
         messages: The number of messages that it stands for.
     """
 
@@ -71,6 +83,13 @@ class Sequence(NamedTuple):
         """Return the diagram."""
         return from_plotly(*self.traces_and_layout())
 
+    def untitled_chart(self) -> Chart:
+        """Return the diagram for a section of a page, which has a heading of its own."""
+        chart = self.chart()
+        height = chart.height - (chart.margins.top - _ABOVE_NAMES)
+        margins = chart.margins._replace(top=_ABOVE_NAMES)
+        return replace(chart, title="", notes=(), margins=margins, height=height)
+
     def traces_and_layout(self) -> _Parts:
         """Return the diagram in the terms of plotly, in which its texts have tooltips too."""
         return _Drawing(self.rows).parts(self.title, self.note)
@@ -79,7 +98,7 @@ class Sequence(NamedTuple):
 def places_of(rows: list[Row]) -> dict[str, int]:
     """Return the position of each agent, in order of appearance."""
     names = [row.data[end] for row in rows if row.kind == "message" for end in ("from", "to")]
-    names += [row.data["agent_id"] for row in rows if row.kind in {"down", "up"}]
+    names += [row.data["agent_id"] for row in rows if row.kind in {"down", "up", *_ON_LIFELINE}]
     return {name: place for place, name in enumerate(dict.fromkeys(names))}
 
 
@@ -117,6 +136,8 @@ class _Drawing:
             name: {"mode": "lines+markers", "line": {"color": colour, "width": 1.5}}
             for name, colour in _COLOURS.items()
         }
+        for name, colour, _ in _ON_LIFELINE.values():
+            self.traces[name] = {"mode": "markers", "line": {"color": colour}}
         self.points: dict[str, list[tuple[Any, ...]]] = {name: [] for name in self.traces}
 
     def parts(self, title: str, note: str) -> _Parts:
@@ -129,6 +150,11 @@ class _Drawing:
             elif row.kind in {"fold", "note"}:
                 text = f"↻ {row.text}" if row.kind == "fold" else label(row.text, 80)
                 self._text(text, self.middle, y - 0.2, bgcolor=CREAM, borderpad=2)
+            elif row.kind == "verdict":
+                style = {"font": {"size": 12, "color": WHITE}, "bgcolor": RED, "borderpad": 3}
+                self._text(label(row.text, 80), self.middle, y - 0.1, **style)
+            elif row.kind in _ON_LIFELINE:
+                self._mark(row, y - 0.2)
             else:
                 self._outage(index)
         layout = base_layout(title, [note], round(130 + ROW_PIXELS * (self.bottom + 1)))
@@ -186,6 +212,21 @@ class _Drawing:
             hovertext=_tooltip(row),
         )
 
+    def _mark(self, row: Row, y: float) -> None:
+        name, colour, symbol = _ON_LIFELINE[row.kind]
+        x, tooltip = self.places[row.data["agent_id"]], label(row.text, 200)
+        self.points[name].append((x, y, tooltip, symbol, 9))
+        is_left = x <= self.middle
+        self._text(
+            label(row.text, 70),
+            x,
+            y,
+            xanchor="left" if is_left else "right",
+            xshift=10 if is_left else -10,
+            font={"size": 12, "color": colour},
+            hovertext=tooltip,
+        )
+
     def _work(self, index: int) -> None:
         """Draw the receiver's work on a message, down to the last row before its end."""
         data = self.rows[index].data
@@ -220,7 +261,8 @@ class _Drawing:
         )
         if is_down:
             later = zip(self.rows[index + 1 :], self.heights[index + 1 :], strict=True)
-            end = next((at for each, at in later if each.data.get("agent_id") == name), self.bottom)
+            ups = (at for each, at in later if each.kind == "up" and each.data["agent_id"] == name)
+            end = next(ups, self.bottom)
             self._line("down", [(x, y), (x, end)], f"{label(name)} is down")
 
     def _text(self, text: str, x: float, y: float, **style: Any) -> None:
@@ -259,6 +301,8 @@ def _time_text(seconds: float) -> str:
 def _tooltip(row: Row) -> str:
     data = row.data
     route = f"{data['from']} to {data['to']} at {_time_text(row.time)}"
+    if data.get("sent") not in {None, row.time}:
+        route += f", sent at {_time_text(data['sent'])}"
     if data["arrived"] is not None:
         route += f", {duration_text(data['arrived'] - row.time)} in transit"
     text = row.text if data["body"] is None else f"{data['kind']}: {data['body']}"

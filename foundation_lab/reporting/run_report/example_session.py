@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
 from typing import Final, NamedTuple
 
 from foundation_lab.analytics.calls.session_causes import Explanation
@@ -22,9 +21,6 @@ _MOST_ROWS: Final = 36
 _MOST_AGENTS: Final = 10
 """The lifelines that fit into the width of a page."""
 
-_ABOVE_NAMES: Final = 16
-"""The pixels above the diagram, whose title is the heading of its section."""
-
 
 class Example(NamedTuple):
     """The heading of the diagram, the diagram, and the sentences that explain it."""
@@ -43,11 +39,7 @@ def example_of(recording: Recording) -> Example | None:
     rows, total = _rows(recording, found), session["messages"]
     if not any(row.messages for row in rows):
         return None
-    chart = Sequence(rows).chart()
-    saved = chart.margins.top - _ABOVE_NAMES
-    margins = chart.margins._replace(top=_ABOVE_NAMES)
-    chart = replace(chart, title="", notes=(), margins=margins, height=chart.height - saved)
-
+    chart = Sequence(rows).untitled_chart()
     noun, text = noun_for([session["protocol"]]), found.outcome
     if (shown := sum(row.messages for row in rows)) < total:
         call = f"charts.sequence_diagram(recording, request={session['session_id']!r})"
