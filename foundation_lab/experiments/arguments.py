@@ -231,7 +231,7 @@ def _with_free_texts(value: Any, change: Callable[[str], str]) -> Any:
         return {name: _with_free_texts(member, change) for name, member in value.items()}
     if type(value) is tuple:
         return tuple(_with_free_texts(member, change) for member in value)
-    fields = _fields(value) or {}
+    fields = fields_of_record(value) or {}
     changed = {name: _with_free_texts(fields[name], change) for name in _FREE_TEXTS & set(fields)}
     if not changed:
         return value
@@ -339,24 +339,24 @@ def _members(name: object, value: Any, most: int) -> list[tuple[object, Any]]:
         return []  # it is a label, and holds nothing beside its name
     if isinstance(value, partial):
         value = value.keywords
-    fields = value if isinstance(value, Mapping) else _fields(value)
+    fields = value if isinstance(value, Mapping) else fields_of_record(value)
     if fields is None and isinstance(value, list | tuple | set | frozenset):
         match value:
             case (str(header), str(text)) if most > 1 and _unusual_parts(text):
-                return [(name, header), (_inner_name(name, header), text)]
+                return [(name, header), (inner_name(name, header), text)]
         return [(name, each) for each in islice(value, most)]
     if fields is None:
         is_code = callable(value) or inspect.ismodule(value) or is_scipy(value)
         fields = {} if is_code else getattr(value, "__dict__", {})
-    return [(_inner_name(name, key), each) for key, each in islice(fields.items(), most)]
+    return [(inner_name(name, key), each) for key, each in islice(fields.items(), most)]
 
 
-def _inner_name(outer: object, inner: object) -> object:
+def inner_name(outer: object, inner: object) -> object:
     """Return the name to check for a member. A name such as ``api_keys`` is inherited."""
     return outer if _suspicion(_words(outer)) > _suspicion(_words(inner)) else inner
 
 
-def _fields(value: Any) -> dict[str, Any] | None:
+def fields_of_record(value: Any) -> dict[str, Any] | None:
     """Return the fields of a dataclass, a structure or a named tuple."""
     if dataclasses.is_dataclass(value) and not isinstance(value, type):
         names = [each.name for each in dataclasses.fields(value) if each.repr]
@@ -371,7 +371,7 @@ def _fields(value: Any) -> dict[str, Any] | None:
 
 def _text_with_members(name: object, value: Any, level: int) -> str | None:
     """Return the text of a small collection or record."""
-    kind, fields = type(value), _fields(value)
+    kind, fields = type(value), fields_of_record(value)
     if fields is None and kind is not dict and kind not in _BRACKETS:
         return None
     members = _members(name, value, _MOST_ITEMS + 1)

@@ -8,7 +8,7 @@ task or waits for the process.
 
 from __future__ import annotations
 
-from collections import deque
+from collections import Counter, deque
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, TypeAlias
 
@@ -67,6 +67,8 @@ class FaultLedger:
         self._left_out: str | None = None
         self._leaves_all_out = False
         self._admits_new = True
+        self._kept: Collection[tuple[str, int]] | None = None
+        self._due: Counter[str] = Counter()
 
     def plan_id(self, kind: str, name: str, when: str) -> str:
         """Return a new unique id for a planned fault."""
@@ -93,12 +95,19 @@ class FaultLedger:
         """Keep every fault from beginning, also those that are planned later."""
         self._leaves_all_out = True
 
+    def keep_only(self, occurrences: Collection[tuple[str, int]]) -> None:
+        """Let only some occurrences begin, each given by its plan and its number from 1."""
+        self._kept = occurrences
+
     def admit_no_new(self) -> None:
         """Keep the faults that have not occurred yet from beginning; the others may recur."""
         self._admits_new = False
 
     def may_begin(self, plan: str) -> bool:
-        """Return whether an occurrence of a plan that is due begins."""
+        """Count an occurrence of a plan that is due, and return whether it begins."""
+        self._due[plan] += 1
+        if self._kept is not None and (plan, self._due[plan]) not in self._kept:
+            return False
         return not self.is_left_out(plan) and (self._admits_new or self._taken[plan])
 
     def is_left_out(self, plan: str) -> bool:
@@ -123,7 +132,7 @@ class FaultLedger:
 
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
+    from collections.abc import Collection, Iterator, Sequence
 
     from foundation_lab.recording.schema import StoredFaults
     from foundation_lab.simulation.asyncio_loop.tasks import TaskEmitter

@@ -1,0 +1,44 @@
+"""The rows of an explanation as a sequence diagram."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from foundation_lab.charts.plotly.writing import label
+from foundation_lab.charts.shapes.sequence import Row, Sequence
+from foundation_lab.experiments.explain.history import Act
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Iterator
+
+    from foundation_lab.experiments.explain.wording import Line
+
+
+def diagram_of(lines: Iterable[Line], title: str, note: str) -> Sequence:
+    """Return the diagram, in which a message is drawn where it was handled or lost."""
+    rows = [row for line in lines for row in _rows_of(line)]
+    return Sequence(rows, label(title, 100), label(note, 140))
+
+
+def _rows_of(line: Line) -> Iterator[Row]:
+    time, own = line.time, {"agent_id": line.agent}
+    if line.act in {Act.RECEIVES, Act.MISSES}:
+        outcome = "handled" if line.act is Act.RECEIVES else "dropped"
+        route = {"from": line.sender, "to": line.agent, "sent": line.sent, "arrived": None}
+        fate = {"outcome": outcome, "reason": line.reason, "body": None}
+        yield Row("message", time, line.text, route | fate, messages=1)
+    elif line.act is Act.FAULT:
+        yield Row("note", time, f"{line.agent}: {line.text}")
+    elif line.act is Act.CRASHES:
+        yield Row("down", time, line.event, own)
+        if line.text:
+            yield Row("state", time, line.text, own)
+    elif line.act is Act.RESTARTS:
+        yield Row("up", time, line.event, own)
+    elif line.act is Act.CHANGES:
+        yield Row("state", time, line.text, own)
+    elif line.act is Act.EMITS:
+        kind = "culprit" if line.is_culprit else "event"
+        yield Row(kind, time, f"{line.event} {line.text}".strip(), own)
+    else:
+        yield Row("verdict", time, f"{line.event}: {line.text}")

@@ -1,0 +1,193 @@
+"""A run's events and its changes of state, grouped into turns.
+
+A *turn* is what one agent does at one instant, in answer to at most one message. In a model without
+agents, each process name counts as an agent.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from enum import StrEnum
+from operator import attrgetter
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from foundation_lab.recording.replay import records
+from foundation_lab.telemetry.event import NAMESPACE
+from foundation_lab.telemetry.events import agent, coordination, fault
+
+if TYPE_CHECKING:
+    from collections.abc import Collection, Iterator, Sequence
+
+    from foundation_lab.experiments.explain.state import Change
+    from foundation_lab.recording.events import Events
+    from foundation_lab.telemetry.record import Record
+
+CHANGE_OF_LIFE: Final = agent.StateChange.event_name
+_SENT: Final = coordination.MessageSent.event_name
+_DOWN: Final = {"failed", "stopped"}
+
+
+class Act(StrEnum):
+    """What an agent did, or what befell it."""
+
+    RECEIVES = "receives"
+    MISSES = "misses"
+    CHANGES = "changes"
+    EMITS = "emits"
+    CRASHES = "crashes"
+    RESTARTS = "restarts"
+    FAULT = "fault"
+    UNSHOWN = "unshown"
+    """An event that only links a cause to its effect, such as the sending of a message."""
+
+
+class Seen(NamedTuple):
+    """The changes that an agent had made before the event with the number `sequence`."""
+
+    sequence: int
+    time: float
+    agent: str
+    changes: Sequence[Change]
+
+
+class Observed(NamedTuple):
+    """What only a rerun shows: the changes of state, and which agent emitted each event."""
+
+    changes: list[Seen]
+    agents: dict[int, str]
+
+
+class Entry(NamedTuple):
+    """One act. Its `place` orders it among the sequence numbers of the events.
+
+    The `record` of a message is its arrival or its loss, and `sent` has its body.
+    """
+
+    place: float
+    time: float
+    agent: str
+    act: Act
+    record: Record | None = None
+    sent: Record | None = None
+    changes: Sequence[Change] = ()
+
+
+@dataclass(eq=False)
+class Turn:
+    """The entries of one turn. Turns are numbered in the order in which they begin."""
+
+    number: int
+    agent: str
+    entries: list[Entry] = field(default_factory=list)
+
+    @property
+    def shown(self) -> list[Entry]:
+        """The entries that become rows."""
+        return [each for each in self.entries if each.act is not Act.UNSHOWN]
+
+
+def turns_of(
+    run: Events, period: range, observed: Observed, violating: Collection[int]
+) -> list[Turn]:
+    """Return the turns in a period, and those of earlier faults and `violating` events."""
+    events = list(records(run, since=period.start, before=period.stop))
+    if period.start:
+        earlier = {
+            each.sequence: each
+            for each in records(run, [fault.Injected.event_name], before=period.start)
+        }
+        for number in (each for each in violating if each < period.start):
+            earlier[number] = next(records(run, since=number, before=number + 1))
+        events = [*earlier.values(), *events]
+    shown_names = {each.name for each in events if each.sequence in violating}
+    has_agents = CHANGE_OF_LIFE in run.counts or _SENT in run.counts
+
+    entries = [
+        *(_of_change(each) for each in observed.changes if each.sequence in period),
+        *_of_messages(events),
+        *(
+            _of_event(each, observed, is_shown=not has_agents or each.name in shown_names)
+            for each in events
+            if each.sequence in violating or not _is_fate(each)
+        ),
+    ]
+    return _grouped(sorted(entries, key=attrgetter("place")))
+
+
+def _of_change(seen: Seen) -> Entry:
+    return Entry(seen.sequence - 0.5, seen.time, seen.agent, Act.CHANGES, changes=seen.changes)
+
+
+def _is_fate(record: Record) -> bool:
+    fates = coordination.MessageReceived, coordination.MessageHandled, coordination.MessageDropped
+    return isinstance(record.event, fates)
+
+
+def _of_messages(events: Sequence[Record]) -> Iterator[Entry]:
+    """Yield each message where its receiver began to handle it, or else where it ended up."""
+    sent: dict[tuple[str, str], Record] = {}
+    waiting: dict[tuple[str, str], list[Entry]] = {}
+    for record in events:
+        event = record.event
+        if not isinstance(event, coordination.MessageFields):
+            continue
+        key = event.from_, event.message_id
+        entry = Entry(record.sequence, record.time, event.to, Act.RECEIVES, record, sent.get(key))
+        if isinstance(event, coordination.MessageSent):
+            sent[key] = record
+        elif isinstance(event, coordination.MessageReceived):
+            waiting.setdefault(key, []).append(entry)  # a duplicate arrives twice
+        elif isinstance(event, coordination.MessageHandled) and waiting.get(key):
+            arrival = waiting[key].pop(0)
+            place = max(event.began - 0.75, arrival.place)
+            yield arrival._replace(
+                place=place, time=max(record.time - event.duration, arrival.time)
+            )
+        elif isinstance(event, coordination.MessageDropped):
+            if waiting.get(key):
+                waiting[key].pop()
+            yield entry._replace(act=Act.MISSES)
+    for arrivals in waiting.values():
+        yield from arrivals
+
+
+def _of_event(record: Record, observed: Observed, *, is_shown: bool) -> Entry:
+    event, act = record.event, Act.UNSHOWN
+    name = observed.agents.get(record.sequence, record.process)
+    if isinstance(event, fault.Injected):
+        name, act = event.service, Act.FAULT
+    elif isinstance(event, agent.StateChange):
+        name = event.agent_id
+        if record["to"] in _DOWN:
+            act = Act.CRASHES
+        elif record["from"] in _DOWN and record["to"] != "unregistered":
+            act = Act.RESTARTS
+    elif isinstance(event, coordination.MessageFields):
+        name = event.to if _is_fate(record) else event.from_
+    elif not record.name.startswith(f"{NAMESPACE}."):
+        act = Act.EMITS
+    elif name == "main":  # a component's own doing
+        name = record.get("agent_id") or record.get("service") or name
+    if act is Act.UNSHOWN and is_shown:
+        act = Act.EMITS
+    return Entry(record.sequence, record.time, name, act, record)
+
+
+def _grouped(entries: Sequence[Entry]) -> list[Turn]:
+    turns: list[Turn] = []
+    latest: dict[str, Turn] = {}
+    for entry in entries:
+        turn = latest.get(entry.agent)
+        is_apart = entry.act in {Act.MISSES, Act.FAULT}
+        last = turn.entries[-1] if turn and turn.entries[-1].time == entry.time else None
+        if last and entry.act is Act.CRASHES and last.act is Act.CHANGES:
+            # The `ram` is gone just before the event of the crash.
+            turn.entries[-1] = entry._replace(changes=last.changes)  # type: ignore[union-attr]
+            continue
+        if turn is None or last is None or is_apart or entry.act in {Act.RECEIVES, Act.RESTARTS}:
+            turn = Turn(len(turns), entry.agent)
+            turns.append(turn)
+        if not is_apart:
+            latest[entry.agent] = turn
+        turn.entries.append(entry)
+    return turns

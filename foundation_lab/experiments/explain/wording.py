@@ -1,0 +1,215 @@
+"""The rows of an explanation. Every value of the model passes through `_Values`, which masks it."""
+
+from __future__ import annotations
+
+import re
+from itertools import groupby
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
+
+from pydantic_core import from_json
+
+from foundation_lab.experiments.arguments import inner_name, noted, secrets_in
+from foundation_lab.experiments.explain.history import Act
+from foundation_lab.experiments.explain.state import ABSENT, Change, Opaque
+from foundation_lab.telemetry.event import NAMESPACE
+from foundation_lab.telemetry.masking import without_known
+from foundation_lab.units.formatting import duration_text, first_few, printable
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterable, Mapping, Sequence
+
+    from foundation_lab.experiments.explain.history import Entry, Turn
+    from foundation_lab.experiments.explain.problem import Problem
+    from foundation_lab.telemetry.record import Record
+
+_MOST_CHANGES: Final = 6
+_MOST_FIELDS: Final = 12
+"""A row counts any further changes, and fields of an event or a message."""
+
+
+class Line(NamedTuple):
+    """A row of `Explanation.frame`, which describes most fields.
+
+    Attributes:
+        act: What the row is about; ``None`` for the problem itself.
+        reason: Why a message was lost.
+        is_culprit: Whether its event is one of those that break the rule.
+    """
+
+    time: float
+    agent: str
+    act: Act | None
+    event: str
+    text: str = ""
+    sender: str | None = None
+    sent: float | None = None
+    reason: str | None = None
+    is_culprit: bool = False
+
+    @property
+    def detail(self) -> str:
+        """The text, with the sender and the fate of a message."""
+        sender = "" if self.sender is None else f" from {printable(self.sender)}"
+        return self.text + sender + ("" if self.reason is None else f" ({self.reason})")
+
+
+def lines_of(
+    chosen: Sequence[Turn],
+    history: Sequence[Turn],
+    problem: Problem,
+    lengths: Mapping[str, float],
+    redacted: Callable[[str], str],
+) -> list[Line]:
+    """Return the rows of some turns.
+
+    Args:
+        chosen: The turns to show.
+        history: All turns. What any of them holds under a secret's name is masked everywhere.
+        problem: The last row.
+        lengths: How long each fault lasted, by its id, if it ended.
+        redacted: Removes the model's secret arguments from a text.
+    """
+    entries = sorted((each for turn in chosen for each in turn.shown), key=lambda each: each.place)
+    values = _Values(history)
+    lines = []
+    written: dict[tuple[str, Any], float] = {}  # where each place was last set
+    for entry in _with_joined_changes(entries):
+        line = _line(entry, values, lengths, written)
+        lines.append(line._replace(is_culprit=entry.place in problem.events))
+        written |= {(entry.agent, change.path): entry.place for change in entry.changes}
+    if problem.has_steps:
+        lines.append(_last_line(problem, lines, chosen))
+    texts = {text: printable(redacted(values.masked(text))) for text in {e.text for e in lines}}
+    return [line._replace(text=texts[line.text]) for line in lines]
+
+
+def _last_line(problem: Problem, lines: Sequence[Line], chosen: Sequence[Turn]) -> Line:
+    if problem.kind == "exception":
+        return Line(
+            problem.time, chosen[-1].agent if chosen else "", None, "exception", problem.text
+        )
+    culprits = [line.agent for line in lines if line.is_culprit] or [""]
+    return Line(problem.time, culprits[-1], None, "violation", problem.rule)
+
+
+def _with_joined_changes(entries: Iterable[Entry]) -> Iterable[Entry]:
+    """Make one entry of the changes that an agent made between its sending of several messages."""
+    for (_, _, act), group in groupby(entries, lambda each: (each.time, each.agent, each.act)):
+        first, *others = group
+        if act is Act.CHANGES:
+            yield first._replace(changes=[one for each in (first, *others) for one in each.changes])
+        else:
+            yield from (first, *others)
+
+
+def _line(
+    entry: Entry,
+    values: _Values,
+    lengths: Mapping[str, float],
+    written: Mapping[tuple[str, Any], float],
+) -> Line:
+    line, record = Line(entry.time, entry.agent, entry.act, entry.act.value), entry.record
+    # The many items of one collection must not crowd out the other variables.
+    changes = sorted(entry.changes, key=lambda each: len(each.path))
+    if record is None:
+        return line._replace(text=values.changes(changes, "removed"))
+    if entry.act is Act.CRASHES:
+        # Of all that is lost, the reader needs most what the rows just above have set.
+        lost = sorted(changes, key=lambda each: -written.get((entry.agent, each.path), -1))
+        losses = values.changes([each for each in lost if each.before is not None], "lost")
+        reason = "" if record["reason"] == "crashed" else record["reason"]
+        event = "stops" if record["to"] == "stopped" else line.event
+        return line._replace(event=event, text="; ".join(filter(None, [reason, losses])))
+    if entry.act is Act.FAULT:
+        length = lengths.get(record["fault_id"])
+        lasting = f" for {duration_text(length)}" if length else ""
+        return line._replace(text=record["kind"].replace("_", " ") + lasting)
+    if entry.act is Act.EMITS:
+        fields = {name: value for name, value in record.fields.items() if value != entry.agent}
+        name = record.name.removeprefix(f"{NAMESPACE}.")
+        return line._replace(event=name, text=values.fields(fields))
+    if entry.act is Act.RESTARTS:
+        return line
+    sent = entry.sent
+    if sent is not None:
+        line = line._replace(text=values.body(sent), sent=sent.time)
+    text = f"{record['type']} {line.text}".strip()
+    return line._replace(text=text, sender=record["from"], reason=record.get("reason"))
+
+
+class _Values:
+    """Shows values by the rule for a model's arguments, and remembers the secrets among them."""
+
+    def __init__(self, history: Sequence[Turn]) -> None:
+        self._secrets: dict[str, str] = {}
+        for entry in (entry for turn in history for entry in turn.entries):
+            for change in entry.changes:
+                self._secrets |= secrets_in(_name_of(change.path), change.after)
+
+    def masked(self, text: str) -> str:
+        """Return a text without the known secrets, which it may show under a harmless name."""
+        return without_known(text, self._secrets)
+
+    def changes(self, changes: Sequence[Change], verb: str) -> str:
+        """Return the first few changes. The `verb` says what became of a value that is gone."""
+        texts = [self._change(each, verb) for each in changes[:_MOST_CHANGES]]
+        return first_few([*texts, *[""] * (len(changes) - len(texts))], _MOST_CHANGES)
+
+    def _change(self, change: Change, verb: str) -> str:
+        keys = (self._key(change.path[:level], key) for level, key in enumerate(change.path))
+        place, name = ".".join(keys), _name_of(change.path)
+        if change.after is ABSENT:
+            return f"{place} {verb} (was {self._text(name, change.before)})"
+        if isinstance(change.before, set) and isinstance(change.after, set):
+            added, removed = change.after - change.before, change.before - change.after
+            if not (added and removed):
+                return f"{place} {'+' if added else '-'}= {self._text(name, added or removed)}"
+        return f"{place}={self._text(name, change.after)}"
+
+    def fields(self, fields: Mapping[Any, Any], outer: object = None) -> str:
+        texts = [
+            f"{self._key((outer,), name)}={self._text(inner_name(outer, name), value)}"
+            for name, value in fields.items()
+        ]
+        return first_few(texts, _MOST_FIELDS, " ")
+
+    def body(self, sent: Record) -> str:
+        """Return the body of a message, whose beginning the recording has, mostly as JSON."""
+        text, name = sent["body"], sent["type"]
+        if text is None:
+            return ""
+        is_cut = sent["size"] > len(text.encode())
+        if is_cut:  # a secret that is cut in two could not be recognised
+            text = re.sub(r"[^\s,\[{]*$", "", text)
+        try:
+            body = from_json(text, allow_partial=is_cut)
+        except ValueError:
+            body = text
+        shown = self.fields(body, name) if isinstance(body, dict) else self._text(name, body)
+        return f"{shown.rstrip(']}')}…" if is_cut else shown
+
+    def _key(self, path: tuple[Any, ...], key: object) -> str:
+        """Show a key, which may itself be a secret, as in a dict of sessions."""
+        is_name = isinstance(key, str) and key.isidentifier() and not secrets_in("key", key)
+        text = self._text(None if is_name or type(key) is int else _name_of(path), key)
+        return text.strip("'") if isinstance(key, str) else text
+
+    def _text(self, name: object, value: Any) -> str:
+        if isinstance(value, Opaque):
+            return f"<{value.name}>"
+        self._secrets |= secrets_in(name, value)
+        if isinstance(value, float):  # the fields of a model's own events are stored as floats
+            return noted(name, int(value) if value.is_integer() else float(f"{value:.7g}"))
+        text = noted(name, value)
+        if isinstance(value, list | tuple | set | dict | str | bytes) and text.startswith("<"):
+            return f"<{type(value).__name__} of {len(value):,}>"
+        return text
+
+
+def _name_of(path: tuple[Any, ...]) -> object:
+    """Return the key that says whether a value is secret, as ``password`` in any of its parents."""
+    name: object = None
+    for key in path:
+        if isinstance(key, str):
+            name = inner_name(name, key)
+    return name

@@ -1,0 +1,152 @@
+"""Every kind of run gets a true explanation, or one that says what is unknown."""
+
+from itertools import count
+
+import pytest
+
+from foundation_lab import (
+    Backend,
+    Crash,
+    Outage,
+    ServiceError,
+    Simulation,
+    SlowDown,
+    Workload,
+    constant_rate,
+    lab,
+    telemetry,
+    testing,
+)
+from foundation_lab.agents import AgentRegistry
+from foundation_lab.errors import SimulationFailed
+from tests.experiments.explain.models import CRASH, LOST_REPLY, charged_twice, payments, quiet_run
+
+
+def assert_is_only_recorded(explanation, reason):
+    assert explanation.faults is None
+    assert explanation.headline == "`charged once` is violated at 3.550 s."
+    assert "changes" not in explanation.frame["event"]
+    assert explanation.frame.filter(event="card.charged", detail="order=3").height == 2
+    (caution,) = explanation.cautions
+    assert "the needed faults are unknown" in caution
+    assert reason in caution
+
+
+def test_a_run_without_a_violation_has_nothing_to_explain():
+    explanation = lab.explain(quiet_run(payments, LOST_REPLY, CRASH, overrides={"store": "disk"}))
+
+    assert explanation.headline == "There is nothing to explain: the run violated no rule."
+    assert (explanation.rule, explanation.faults, explanation.frame.height) == (None, [], 0)
+    assert explanation.plot() is not None
+
+
+def test_a_run_without_a_monitor_is_not_said_to_keep_its_rules():
+    assert "checked no rule" in lab.explain(lab.run("first_run", until=1)).headline
+
+
+def test_a_saved_run_is_replayed_with_its_model(tmp_path):
+    path = charged_twice().save(tmp_path / "run")
+
+    assert lab.explain(path, payments).frame.equals(lab.explain(charged_twice()).frame)
+    assert lab.explain(lab.load(path, payments)).faults == [LOST_REPLY, CRASH]
+
+
+def test_a_saved_run_without_its_model_shows_what_was_recorded(tmp_path):
+    run = lab.load(charged_twice().save(tmp_path / "run"))
+    assert_is_only_recorded(lab.explain(run), "lab.explain(path, model)")
+
+
+def test_a_model_that_does_not_repeat_itself_shows_what_was_recorded():
+    calls = count()
+
+    def model(seed=1):
+        sim = payments(seed)
+        sim.telemetry.emit("model.built", call=next(calls))
+        return sim
+
+    explanation = lab.explain(quiet_run(model, LOST_REPLY, CRASH))
+    assert_is_only_recorded(explanation, "its rerun has other events")
+
+
+def test_another_result_is_refused():
+    with pytest.raises(TypeError, match="recording"):
+        lab.explain(lab.percentiles(charged_twice()))
+
+
+def shop_with_retries(seed=1):
+    sim = Simulation(seed)
+    db = Backend(sim, "db", service_time=0.1)
+    orders = count(1)
+
+    def order():
+        number = next(orders)
+        for _ in range(2):
+            telemetry.emit("card.charged", order=number)
+            try:
+                return (yield from db.request())
+            except ServiceError:
+                yield 0.2
+
+    Workload(sim, "web", constant_rate(1), order)
+    once = telemetry.Invariant("charged once", "card.charged", lambda a, b: True, by="order")
+    testing.monitor(sim, once).attach()
+    return sim
+
+
+def test_a_model_of_services_is_explained_by_its_events():
+    outage = Outage(service="db", start=3.9, duration=0.2)
+    bystander = SlowDown(service="db", start=1, duration=1, factor=2)
+
+    explanation = lab.explain(quiet_run(shop_with_retries, bystander, outage))
+
+    assert explanation.faults == [outage]
+    assert explanation.frame.filter(event="card.charged", detail="order=4").height == 2
+    assert explanation.frame.filter(event="fault")["agent"].to_list() == ["db"]
+    assert explanation.plot().data
+
+
+def test_a_missing_response_is_violated_when_it_was_due():
+    def model(seed=1):
+        sim = Simulation(seed)
+
+        def work(agent):
+            yield 1
+            if "begun" not in agent.disk:
+                agent.disk["begun"] = agent.ram["busy"] = True
+                telemetry.emit("job.begun")
+                yield 1
+                telemetry.emit("job.done")
+
+        AgentRegistry(sim).register("worker", main=work)
+        testing.monitor(sim, testing.leads_to("job.begun", "job.done", within=2)).attach()
+        return sim
+
+    crash = Crash(service="worker", start=1.5, duration=0.1)
+    explanation = lab.explain(quiet_run(model, crash))
+
+    assert explanation.faults == [crash]
+    assert explanation.frame["time", "event"].row(-1) == (3, "violation")
+    assert explanation.frame.filter(event="crashes")["detail"].item() == "ram.busy lost (was True)"
+
+
+def test_an_exception_is_explained_like_a_violation():
+    def model(seed=1):
+        sim = Simulation(seed)
+        desk = AgentRegistry(sim).register("desk", behaviour=lambda agent, message: None)
+        desk.ram["key"] = 1
+
+        def audit():
+            yield 3
+            desk.ram["key"]
+
+        sim.process(audit())
+        return sim
+
+    crash = Crash(service="desk", start=1, duration=0.1)
+    with pytest.raises(SimulationFailed) as raised:
+        quiet_run(model, crash)
+    explanation = lab.explain(raised.value)
+
+    assert (explanation.rule, explanation.faults) == ("KeyError", [crash])
+    assert explanation.frame["time", "event"].row(-1) == (3, "exception")
+    assert explanation.frame.filter(event="crashes")["detail"].item() == "ram.key lost (was 1)"

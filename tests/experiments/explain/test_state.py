@@ -1,0 +1,64 @@
+"""An explanation sees each change of `ram` and `disk`, whatever they hold."""
+
+from collections import deque
+from dataclasses import dataclass
+
+import numpy as np
+import pytest
+
+from foundation_lab import Simulation, lab, telemetry, testing
+from foundation_lab.agents import AgentRegistry
+from tests.experiments.explain.models import quiet_run
+
+
+@dataclass
+class Lease:
+    holder: str
+
+
+def with_cycle():
+    value = {"n": 1}
+    value["self"] = value
+    return value
+
+
+def explained(create, change):
+    """Explain a run in which `ram["x"]` is created at 1 s, and changed in place at 2 s."""
+
+    def model(seed=1):
+        sim = Simulation(seed)
+
+        def main(agent):
+            yield 1
+            value = agent.ram["x"] = create()
+            yield 1
+            agent.ram["heard"] = sim.now
+            change(value)
+            telemetry.emit("desk.broke")
+            agent.ram["afterwards"] = True
+
+        AgentRegistry(sim).register("desk", main=main)
+        testing.monitor(sim, testing.never("desk.broke")).attach()
+        return sim
+
+    return lab.explain(quiet_run(model))
+
+
+@pytest.mark.parametrize(
+    ("create", "change", "expected"),
+    [
+        (lambda: [1], lambda x: x.append(2), ["ram.x.1=2"]),
+        (lambda: deque([1]), lambda x: x.append(2), ["ram.x.1=2"]),
+        (lambda: {"a": 1, "b": 2}, lambda x: x.pop("a"), ["ram.x.a removed (was 1)"]),
+        (lambda: {1}, lambda x: x.add(2), ["ram.x += {2}"]),
+        (lambda: Lease("ann"), lambda x: setattr(x, "holder", "bo"), ["ram.x.holder='bo'"]),
+        (with_cycle, lambda x: x.update(n=2), ["ram.x.n=2"]),
+        (lambda: np.zeros(3), lambda x: x.fill(1), ["ram.x=<ndarray>"]),
+        (lambda: np.zeros(3), lambda x: None, []),
+        (lambda: float("nan"), lambda x: None, []),
+        (lambda: dict.fromkeys(range(50_000), 0), lambda x: x.update({7: 1}), ["ram.x.7=1"]),
+    ],
+)
+def test_a_change_in_place_is_seen_but_no_time_stamp_or_later_change(create, change, expected):
+    frame = explained(create, change).frame
+    assert frame.filter(time=2, event="changes")["detail"].to_list() == expected
