@@ -8,7 +8,10 @@ from typing import TYPE_CHECKING, Final
 import polars as pl
 
 from foundation_lab.analytics.traces.sequence_rows import NO_MESSAGES, diagram_of, rows_of
-from foundation_lab.charts.shapes.sequence import places_of, remarks_on
+from foundation_lab.charts.shapes.sequence import Sequence, places_of, remarks_on
+from foundation_lab.experiments.explain.api import explanation_of
+from foundation_lab.experiments.explain.problem import problems_in
+from foundation_lab.recording.excerpt import whole_run
 from foundation_lab.recording.inputs import opens_paths
 from foundation_lab.recording.recording import Recording
 
@@ -36,8 +39,9 @@ def sequence_diagram(
     Rows are in the order of sending. The arrow of a dropped message ends with a cross. Bars on the
     lifelines show work on messages, and outages. Long numbers are rounded, except in tooltips.
 
-    Without a filter, a recording whose messages do not fit on a screen is shown by one session: a
-    failed one, or else the slowest. If it has no sessions, its first messages are shown.
+    Without a filter, a run that violated a rule is shown by the steps that led to the violation, as
+    in `lab.explain` but without a rerun. Any other whose messages do not fit on a screen is shown
+    by one session: a failed one, or else the slowest. If it has none, its first messages are shown.
 
     Args:
         messages: A recording; or the frame of `foundation_lab.analytics.messages`, which has no
@@ -64,7 +68,10 @@ def sequence_diagram(
     """
     from foundation_lab.charts.plotly import figure  # noqa: PLC0415  (reports need no plotly)
 
-    diagram = diagram_of(messages, fold=fold, agent=agent, request=request, start=start, end=end)
+    filters = {"agent": agent, "request": request, "start": start, "end": end}
+    is_unfiltered = fold and all(each is None for each in filters.values())
+    diagram = _of_violation(messages) if is_unfiltered else None
+    diagram = diagram or diagram_of(messages, fold=fold, **filters)
     if diagram is None:
         return figure.figure_of(NO_MESSAGES)
     return figure.figure_of_parts(*diagram.traces_and_layout())
@@ -97,6 +104,17 @@ def mermaid(
     if more := total - sum(row.messages for row in rows):
         lines.append(f"Note over p0: and {more} more messages")
     return "\n    ".join(["sequenceDiagram", *lines]) + "\n"
+
+
+def _of_violation(run: Recording | pl.DataFrame) -> Sequence | None:
+    """Return the recorded steps that led to the first violation that has a counterexample."""
+    if not isinstance(run, Recording) or whole_run(run) is not run:
+        return None
+    rule = next((each.rule for each in problems_in(run.facts) if each.events), None)
+    if rule is None:
+        return None
+    diagram = explanation_of(run, rule, reruns=0)._diagram()
+    return diagram._replace(note="its recorded causes; lab.explain adds the agents' state")
 
 
 def _plain(text: str) -> str:

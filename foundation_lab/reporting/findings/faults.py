@@ -16,6 +16,7 @@ from foundation_lab.analytics.fault_effects.episodes import Episode, period_of
 from foundation_lab.analytics.fault_effects.fault_table import FaultRow, fault_rows
 from foundation_lab.analytics.objectives.error_budget import Split
 from foundation_lab.analytics.objectives.verdicts import Verdict
+from foundation_lab.experiments.explain.problem import problems_in
 from foundation_lab.experiments.impact.api import impact_for_report
 from foundation_lab.experiments.impact.counterfactuals import counterfactual_for_report
 from foundation_lab.experiments.impact.result import Impact
@@ -35,6 +36,8 @@ MOST_SEPARATE_FAULTS: Final = 8
 
 _ALL_REPEATS: Final = 3
 """All repeats together may have this many times the events that a single one may have."""
+
+_TOO_LONG: Final = "that would take long"
 
 
 @dataclass(frozen=True)
@@ -82,6 +85,21 @@ class Faults:
         return {} if self.impact is None else self.impact._splits
 
 
+def spare_reruns(run: Recording, faults: Faults) -> int:
+    """Return how many more times a report may rerun the model, after it has measured `faults`."""
+    if len(run) > MOST_REPEATED_EVENTS or faults.obstacle == _TOO_LONG:
+        return 0
+    used = int(bool(faults.findings))
+    if faults.impact is not None and faults.counterfactual is not None:
+        separate = faults.counterfactual.separate_faults
+        used += separate if separate > 1 else 0
+    return max(_most_reruns(run, MOST_REPEATED_EVENTS) - used, 0)
+
+
+def _most_reruns(run: Recording, most_events: int) -> int:
+    return min(MOST_SEPARATE_FAULTS + 1, _ALL_REPEATS * most_events // max(len(run), 1))
+
+
 def faults_of(run: Recording, *, may_call_function: bool, most_events: int | None = None) -> Faults:
     """Return what the faults did. This repeats a short run without any, and without each."""
     if fault.Injected.event_name not in run.counts:
@@ -91,7 +109,7 @@ def faults_of(run: Recording, *, may_call_function: bool, most_events: int | Non
     most_events = MOST_REPEATED_EVENTS if most_events is None else most_events
     work = max(map(len, measured.ledger.items.values()), default=0)
     if len(run) > most_events or work > MOST_REPEATED_WORK:
-        without_any = "that would take long"
+        without_any = _TOO_LONG
     elif run.facts.function is not None and not may_call_function:
         without_any = "only lab.impact and lab.report repeat a model function"
     else:
@@ -108,7 +126,8 @@ def faults_of(run: Recording, *, may_call_function: bool, most_events: int | Non
 
     count = without_any.separate_faults
     impact: Impact | str = f"one rerun for each of its {count:,} faults would take long"
-    if count <= MOST_SEPARATE_FAULTS and (count + 1) * len(run) <= _ALL_REPEATS * most_events:
+    # One rerun is saved for the explanation of a problem.
+    if count + 1 + bool(problems_in(run.facts)) <= _most_reruns(run, most_events):
         impact = impact_for_report(run, count)
     if isinstance(impact, str):
         return Faults(measured.without_counterfactual(), None, impact, without_any)
