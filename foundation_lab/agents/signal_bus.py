@@ -36,7 +36,6 @@ class Signal(msgspec.Struct):
         subscribers: The subscribers that receive the signal.
         pending: The subscribers that have not handled it yet.
         failures: The errors of subscribers that could not handle it, by subscriber.
-        processed: Triggered when all subscribers have handled the signal; ``yield`` it to wait.
     """
 
     signal: str
@@ -46,7 +45,20 @@ class Signal(msgspec.Struct):
     subscribers: tuple[str, ...]
     pending: list[str]
     failures: dict[str, str]
-    processed: Wait
+    _sim: Any
+    _processed: Wait | None
+
+    @property
+    def processed(self) -> Wait:
+        """The event that all subscribers have handled the signal; ``yield`` it to wait."""
+        if self._processed is not None:
+            return self._processed
+        past = Wait(self._sim, f"signal {self.signal_id}")
+        past._value, past.callbacks = self, None
+        return past
+
+    def _drop_event(self, _event: Wait) -> None:
+        self._processed = None  # its value is this signal, so the two would wait for a collection
 
 
 class Subscription(msgspec.Struct, frozen=True):
@@ -153,7 +165,8 @@ class SignalBus:
             subscribers=tuple(names),
             pending=names,
             failures={},
-            processed=self.sim.wait(f"signal {signal_id} ({signal}) to be processed"),
+            _sim=self.sim,
+            _processed=self.sim.wait(f"signal {signal_id} ({signal}) to be processed"),
         )
         self.in_flight[signal_id] = published
         for receiver in receivers:
@@ -212,7 +225,7 @@ class SignalBus:
 
     def _finish(self, signal: Signal) -> None:
         del self.in_flight[signal.signal_id]
-        signal.processed.succeed(signal)
+        signal.processed.succeed(signal).callbacks.append(signal._drop_event)
         self.sim.telemetry.emit(
             events.signal.Processed(
                 signal.signal,

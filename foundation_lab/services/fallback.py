@@ -126,3 +126,4 @@ class Fallback(CountingService):
             self.in_flight -= 1
             if not used:
                 self._passes(self.name, self.sim.outcome_of(error))
+            error = None  # its traceback refers to this frame

@@ -220,7 +220,7 @@ class _Race:
         delegated = delegated_call(fn)
         process = sim.process(self._run(attempt, delegated), name=f"{hedge.name}.{attempt}")
         process.caller = self._caller
-        process.callbacks.append(ignore_failure)
+        process.callbacks.append(_discard)
         self.running[attempt] = (process, sim.now)
         hedge.running += 1
         process.cause = hedge._emit(events.hedge.Started(hedge.name, attempt, hedge.max_attempts))
@@ -241,6 +241,7 @@ class _Race:
     def cancel(self) -> None:
         """Interrupt the running attempts, and release results that are not used."""
         hedge = self._hedge
+        self.failure = None  # its traceback refers to this race
         cancelled, self.running = self.running, {}
         hedge.running -= len(cancelled)
         for attempt, (process, began) in cancelled.items():
@@ -281,3 +282,10 @@ class _Race:
 
     def _wake(self) -> None:
         trigger(self._wake_event)
+
+
+def _discard(attempt: Process) -> None:
+    """Ignore how an attempt has ended, unless it shows a bug."""
+    ignore_failure(attempt)
+    if attempt.defused:  # the frames of the traceback refer to the process that holds the error
+        attempt.value.__traceback__ = None

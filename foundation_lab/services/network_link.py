@@ -137,7 +137,10 @@ class NetworkLink(CountingService):
             yield from self.impairments.answer()
         yield from self._pass("answer")
         if error is not None:
-            raise error
+            try:
+                raise error
+            finally:
+                del error  # its traceback refers to this frame
         return result
 
     def _pass(self, direction: str) -> Generator[Any, Any, None]:

@@ -363,6 +363,8 @@ class CircuitBreaker(CountingService):
             if error is overdue:
                 self._emit(events.circuit_breaker.CallTimeout(self.name, limit))
             raise
+        finally:
+            del overdue  # its traceback refers to this frame
 
     def _ended_badly(self, error: BaseException, generation: int, duration: float) -> None:
         self.in_flight -= 1

@@ -211,6 +211,7 @@ class Bulkhead(CallLimiter):
             self._starts.remove(began)
             slots.release()
             self._finishes(self.name, sim.outcome_of(error), sim.now - began)
+            del error  # its traceback refers to this frame
 
     @property
     def max_concurrent(self) -> int:

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, Final
 
 import simpy
 
-from foundation_lab.errors import DeadlinePassed, Throttled, TimedOut
+from foundation_lab.errors import DeadlinePassed, Throttled
 from foundation_lab.services.policy import Classifier, Types, classifier, error_types
 from foundation_lab.services.retry.backoff import exponential_backoff
 from foundation_lab.services.retry.budget import RetryBudget, as_budget, label_of, pay
@@ -16,6 +16,7 @@ from foundation_lab.services.retry.jitter import as_jitter
 from foundation_lab.services.service import CountingService
 from foundation_lab.simulation.arguments import with_method
 from foundation_lab.simulation.invocation import error_name, invoke
+from foundation_lab.simulation.kernel.timer import Deadline
 from foundation_lab.telemetry import events
 from foundation_lab.units.instants import reached
 from foundation_lab.units.quantities import PositiveSeconds, Whole, converts_arguments
@@ -174,8 +175,8 @@ class Retry(CountingService):
 
     def _within(self, fn: Callable[[], Any]) -> Generator[Any, Any, Any]:
         limit = self.total_timeout or math.inf
-        overdue = TimedOut(f"call through retry {self.name!r} took longer than {limit:g} s")
-        with self.sim.deadline(limit, overdue):
+        overdue = f"call through retry {self.name!r} took longer than {limit:g} s"
+        with Deadline(self.sim, limit, overdue):
             return (yield from self._attempts(fn, self.sim.now + limit))
 
     def _attempts(self, fn: Callable[[], Any], until: float) -> Generator[Any, Any, Any]:
@@ -220,8 +221,8 @@ class Retry(CountingService):
 
     def _limited(self, fn: Callable[[], Any], attempt: int) -> Generator[Any, Any, Any]:
         limit = self.attempt_timeout or math.inf
-        overdue = TimedOut(f"attempt {attempt} took longer than {limit:g} s")
-        with self.sim.deadline(limit, overdue):
+        overdue = f"attempt {attempt} took longer than {limit:g} s"
+        with Deadline(self.sim, limit, overdue):
             return (yield from invoke(fn))
 
     def _admit(self, budget: RetryBudget) -> None:

@@ -80,6 +80,7 @@ class Processor:
     def end(self, computation: Computation) -> float:
         """Cancel a step unless it is done, and return the seconds of its work that were done."""
         part, job = computation.part, computation.job
+        computation.job = None  # the two refer to each other
         if part is None or job is None or not job.active:
             return computation.seconds
         left = part.left(self._sim.now, job)

@@ -247,6 +247,8 @@ class HookEntry:
 
 def process_callbacks(event: Any, calls: Sequence[Callable[[Any], object]]) -> None:
     """Call the callbacks of an event, and raise its exception if none of them handled it."""
+    if hasattr(event, "_itself"):  # see `Process.make_list`
+        del event._itself
     try:
         for call in calls:
             call(event)

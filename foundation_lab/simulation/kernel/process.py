@@ -136,7 +136,7 @@ class Process(Event, simpy.Process):
         """Return the waiters as a list of callbacks, creating it if necessary.
 
         As callbacks need not refer to the process, a reference to itself shows the engine that its
-        end may be awaited.
+        end may be awaited. `process_callbacks` removes that reference.
         """
         self._itself = self
         return super().make_list()
@@ -153,6 +153,11 @@ class Process(Event, simpy.Process):
         """Remove a function passed to `when_ended`."""
         if self._waiter is not GONE:
             self._waiter.remove(call)
+
+    def forget_target(self, awaited: Process) -> None:
+        """Drop the reference to an awaited process that has ended, and has this one as `caller`."""
+        if self._target is awaited and awaited.processed:
+            self._target = None
 
     # -- exceptions thrown into the process ----------------------------------------------------
 

@@ -99,9 +99,11 @@ class Deadline:
 
     An event at the instant of the deadline wins if it precedes it in the order of (time, priority,
     sequence).
+
+    `error` may be the message of a `TimedOut`, which is then created only if the deadline passes.
     """
 
-    def __init__(self, env: Environment, delay: float, error: ServiceError) -> None:
+    def __init__(self, env: Environment, delay: float, error: ServiceError | str) -> None:
         self.expired = False
         self._env = env
         self._delay = delay
@@ -126,13 +128,22 @@ class Deadline:
         self._process = None
         if self._timer is not None:
             self._timer.cancel()
+            self._timer = None  # it refers to this deadline, so the two would wait for a collection
         if error is not None and error is self._passed:
-            raise self._error from None
+            try:
+                raise self._exception() from None
+            finally:
+                del self  # the traceback of the error keeps this frame, which would close a cycle
 
     def _expire(self) -> None:
         if self._process is not None:
-            self._passed = DeadlinePassed(str(self._error))
+            self._passed = DeadlinePassed(str(self._exception()))
             self._process.deliver(self._passed, self._is_over)
+
+    def _exception(self) -> ServiceError:
+        if isinstance(self._error, str):
+            self._error = TimedOut(self._error)
+        return self._error
 
     def _is_over(self) -> bool:
         """Whether the process is still in the block."""
