@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import math
 import warnings
-from collections import Counter
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections import Counter, deque
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import Executor
 from contextlib import ExitStack, suppress
 from dataclasses import KW_ONLY, dataclass
@@ -124,7 +124,8 @@ class Experiment:
         with_ranges: Whether the runs of a learned model get ranges; set it before `add`.
         precise: That of the results; set it within the block.
         expects_failures: Whether failed runs and defects are findings, which need no warning.
-        unplanned: The runs that are certain to follow those of `run`, for the progress bar.
+        saves_results: Whether `lab.load` can open the folder. Otherwise it only serves to resume.
+        unsaved: The number of runs that `run_unsaved` has made.
         masks: Hides the secrets among the settings.
         results: The finished runs, after the block.
     """
@@ -166,7 +167,8 @@ class Experiment:
         self.metrics: Sequence[str] = ()
         self.with_ranges = True
         self.expects_failures = False
-        self.unplanned = 0
+        self.saves_results = True
+        self.unsaved = 0
         self.precise: bool | None = None
         self.masks = Masks(how_to_show)
         self.results = Results(self.name, [])
@@ -278,8 +280,30 @@ class Experiment:
             self._check_metrics(finished.outcome)
             self._apply_unit(finished.outcome)
             if self._show is not None:
-                self._show(self._done, self._planned + self.unplanned)
+                self._show(self._done, self._planned)
         self._require_independent_runs()
+
+    def run_unsaved(
+        self, like: Runs, calls: Iterable[tuple[Callable[[int], Outcome], int]]
+    ) -> Iterator[Outcome]:
+        """Yield the results of functions with their seeds, in order. They are not among the results.
+
+        The functions may use the user's code of the setting `like`.
+        """
+        job = self._entries[like].job
+        tasks = [Task(Job(call, job.fingerprint, job.volume), seed) for call, seed in calls]
+        self._planned += len(tasks)
+        due, early = deque(tasks), {}
+        for task, finished in self._pool.run(tasks):
+            early[task] = finished.outcome
+            self._done += 1
+            self.unsaved += 1
+            self._pass_on(finished.warnings)
+            self._changed_variables.update(finished.changed)
+            while due and due[0] in early:
+                yield early.pop(due.popleft())
+            if self._show is not None:
+                self._show(self._done, self._planned)
 
     def so_far(self) -> Results:
         """Return the results of the finished runs."""
@@ -322,7 +346,7 @@ class Experiment:
         with self._resources:
             self.results = self.so_far()
             self.results.interrupted = kind is KeyboardInterrupt
-            if self._store is not None and kind is None:
+            if self._store is not None and kind is None and self.saves_results:
                 self._write_results(self._store)
             if kind is None:
                 self._changed_variables.update(self._pool.final_check())

@@ -29,6 +29,28 @@ def targets_for(sim: Simulation, fault: Fault) -> dict[str, Any]:
     return {each.name if uses[each.name] == 1 else full_name(each): each for each in able}
 
 
+def names_for(sim: Simulation, name: str, fault: Fault) -> list[str]:
+    """Return the unambiguous names of what has a name and supports a fault, which may be nothing.
+
+    Raises:
+        ValueError: Nothing has the name.
+    """
+    everything = _everything(sim)
+    named = [each for each in everything if name in {each.name, full_name(each)}]
+    if not named:
+        if links := _links(sim, name):
+            return [name] if misfit(fault, links[0]) is None else []
+        names = [each.name for each in everything]
+        choices = dict.fromkeys([*nearest(name, names), *names])
+        raise ValueError(
+            f"The model has no target {name!r}. Choose from: "
+            f"{first_few(map(repr, choices), _MOST_CHOICES)}."
+        )
+    able = [each for each in named if misfit(fault, each) is None]
+    able = able or _fixed_replicas(sim, named, fault)
+    return [key for key, each in targets_for(sim, fault).items() if any(each is x for x in able)]
+
+
 def targets_named(sim: Simulation, name: str, fault: Fault) -> list[Any]:
     """Return what a fault on `name` strikes: one target, the replicas of a set, or a link's sides.
 

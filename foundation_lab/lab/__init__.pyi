@@ -16,6 +16,7 @@ from foundation_lab.experiments.explain.api import explain as explain
 from foundation_lab.experiments.explain.result import Explanation as Explanation
 from foundation_lab.experiments.fault_sweep.api import fault_sweep as fault_sweep
 from foundation_lab.experiments.fault_sweep.result import FaultSweep as FaultSweep
+from foundation_lab.experiments.fault_sweep.schedules.result import FaultSchedules as FaultSchedules
 from foundation_lab.experiments.forecasts.validation import Checked as Checked
 from foundation_lab.experiments.gating.gate import Verdicts as Verdicts, gate as gate
 from foundation_lab.experiments.impact.api import impact as impact

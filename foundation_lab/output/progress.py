@@ -91,6 +91,12 @@ class Progress:
         self._history.append((now, done))
         self._due = now + max(_PAUSE, 0 if is_first else _PAUSE_FACTOR * (perf_counter() - now))
 
+    def state(self, share: float | None, text: str) -> None:
+        """Like `update`, for work whose share says nothing about the remaining time."""
+        if self.is_visible and (now := perf_counter()) >= self._due:
+            self._draw(share, text)
+            self._due = now + _PAUSE
+
     def show(self, text: str) -> None:
         """Show a text in place of the bar, for work whose end is not known."""
         if self.is_visible:

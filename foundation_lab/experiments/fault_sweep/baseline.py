@@ -26,7 +26,11 @@ _NO_LIMITS: Final = Note(
 
 
 def calibrated(
-    criteria: Criteria, passed: Sequence[Limit], runs: Mapping[int, Outcome]
+    criteria: Criteria,
+    passed: Sequence[Limit],
+    runs: Mapping[int, Outcome],
+    *,
+    counts_lost_work: bool,
 ) -> tuple[Criteria, list[str]]:
     """Return criteria that the runs meet, with a caution on each that had to be adjusted.
 
@@ -59,6 +63,9 @@ def calibrated(
     criteria = replace(
         criteria, limits=tuple(each for each in criteria.limits if each not in unmet)
     )
+    cautions[:0] = on_implausible_runs({"": list(runs.values())})
+    if not counts_lost_work:
+        return criteria, cautions
     gaps = {gap.limit.metric: gap for run in runs.values() for gap in criteria.judge(run).gaps}
     for metric, gap in gaps.items():
         statement = f"{gap.statement} even without a fault"
@@ -73,7 +80,7 @@ def calibrated(
     for seed, run in runs.items():
         _require_pass(seed, criteria.judge(run), [])
     cautions += [] if passed or criteria.declared else [_NO_LIMITS]
-    return criteria, [*on_implausible_runs({"": list(runs.values())}), *cautions]
+    return criteria, cautions
 
 
 def require_complete(run: Outcome, seed: int) -> None:

@@ -9,7 +9,8 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from msgspec.structs import replace
 
 from foundation_lab.faults import CacheFlush, Crash, LoadStep, Partition, Pause, SlowDown
-from foundation_lab.faults.targets import targets_for, targets_named
+from foundation_lab.faults.injection import groups_of, schedule_faults
+from foundation_lab.faults.targets import names_for, targets_for, targets_named
 from foundation_lab.units.instants import reached
 from foundation_lab.units.quantities import seconds
 
@@ -27,6 +28,11 @@ STANDARD: Final = (
     Partition(),
     LoadStep(factor=3),
     CacheFlush(),
+)
+
+NOTHING_TO_STRIKE: Final = (
+    "Nothing in the model, or among the targets, supports these faults. Add a service, workload or "
+    "agent, or pass other faults, as in faults=[Crash()]."
 )
 
 
@@ -91,30 +97,33 @@ class Cell(NamedTuple):
         """Return the faults to inject for one of the `durations`."""
         fault = (
             self.fault
-            if _own_length(self.fault) is not None
+            if own_length(self.fault) is not None
             else replace(self.fault, duration=duration)
         )
+        if groups_of(fault) is not None:
+            return (fault,)
         return tuple(replace(fault, service=name) for name in self.targets)
 
 
 def cells_of(
-    sim: Simulation, faults: Sequence[Fault], timing: Timing, durations: Sequence[float]
+    sim: Simulation,
+    faults: Sequence[Fault],
+    targets: Sequence[str] | None,
+    timing: Timing,
+    durations: Sequence[float],
 ) -> list[Cell]:
     """Return a cell for each fault and each target that supports it, or the one that it names."""
     cells = []
     for given in faults:
         fault, length = (
             replace(given, service="", start=given.start or timing.start),
-            _own_length(given),
+            own_length(given),
         )
         tried = durations if length is None else [length]
         _require_time_to_recover(fault, tried[-1], timing)
-        cells += [Cell(fault, (name,), tried) for name in _targets(sim, given)]
+        cells += [Cell(fault, (name,), tried) for name in targets_of(sim, given, targets)]
     if not cells:
-        raise ValueError(
-            "Nothing in the model supports these faults. Add a service, workload or agent, or pass "
-            "other faults, as in faults=[Crash()]."
-        )
+        raise ValueError(NOTHING_TO_STRIKE)
     return cells
 
 
@@ -127,19 +136,42 @@ def pairs_of(tolerated: Sequence[Cell]) -> list[Cell]:
     ]
 
 
-def _targets(sim: Simulation, fault: Fault) -> list[str]:
-    if fault.service:
-        targets_named(sim, fault.service, fault)  # refuses a wrong name before any run
-        return [fault.service]
-    # A retry or a timeout runs in its caller's process, so it cannot crash on its own.
-    return [
-        name
-        for name, target in targets_for(sim, fault).items()
-        if not (isinstance(fault, Crash) and getattr(target, "_runs_in_caller", False))
-    ]
+def targets_of(sim: Simulation, fault: Fault, chosen: Sequence[str] | None) -> list[str]:
+    """Return the target that a fault names, or else those that support it, of any `chosen` ones.
+
+    Raises:
+        ValueError: A name or a parameter is wrong. No run should be needed to show that.
+    """
+    if fault.service or groups_of(fault) is not None:
+        _check(sim, fault, fault.service)
+        return [place_of(fault)]
+    if chosen is None:
+        # A retry or a timeout runs in its caller's process, so it cannot crash on its own.
+        names = [
+            name
+            for name, target in targets_for(sim, fault).items()
+            if not (isinstance(fault, Crash) and getattr(target, "_runs_in_caller", False))
+        ]
+    else:
+        names = [name for each in chosen for name in names_for(sim, each, fault)]
+    if names:
+        _check(sim, fault, names[0])
+    return list(dict.fromkeys(names))
 
 
-def _own_length(fault: Fault) -> float | None:
+def place_of(fault: Fault) -> str:
+    """Return the target of a fault, or its groups, as in ``n1 | n0, n2``."""
+    groups = groups_of(fault)
+    return fault.service if groups is None else " | ".join(map(", ".join, groups))
+
+
+def _check(sim: Simulation, fault: Fault, name: str) -> None:
+    first, *others = targets = targets_named(sim, name, fault)
+    timed = replace(fault, service="", start=fault.start or sim.now)
+    schedule_faults(sim, targets if others else first, timed, is_left_out=True)
+
+
+def own_length(fault: Fault) -> float | None:
     """Return the length of a fault that has one anyway, such as ``Crash(down_for=5)``."""
     length = fault.length(fault.duration)
     if 0 < length < math.inf:

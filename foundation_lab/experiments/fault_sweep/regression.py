@@ -1,91 +1,114 @@
-"""Writes the call of `lab.gate` that fails on a finding, and passes once the model is fixed."""
+"""Writes the test that fails on a finding, and passes once the model is fixed."""
 
 from __future__ import annotations
 
 from dataclasses import dataclass
 from os import PathLike, fspath
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
+from foundation_lab.experiments.arguments import secrets_in
+from foundation_lab.experiments.fault_sweep.script import Name, NoCode, Script
 from foundation_lab.experiments.fault_sweep.search import DEFECT, DOWN, TOLERATED
 from foundation_lab.experiments.fault_sweep.trial import needs_whole_run
 from foundation_lab.experiments.models.parameters import arguments_in
-from foundation_lab.experiments.settings import Masks
-from foundation_lab.faults.as_code import as_code
 from foundation_lab.recording.recording import Recording
-from foundation_lab.recording.texts.secrets import without_secrets
 from foundation_lab.scenario.inline import is_inline
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
     from foundation_lab.experiments.fault_sweep.cells import Timing
-    from foundation_lab.experiments.fault_sweep.search import Finding
+    from foundation_lab.experiments.fault_sweep.search import Finding, Probe
     from foundation_lab.experiments.metrics import Limit
-    from foundation_lab.experiments.models.source import Source
     from foundation_lab.experiments.settings import Overrides
     from foundation_lab.faults import Fault
 
 
 @dataclass(frozen=True)
 class GateCall:
-    """The parts of the call that all findings share.
+    """The parts of the call of `lab.gate` that all findings share.
 
     Attributes:
-        model: The code for the first argument.
+        model: The first argument.
         inject: The faults that every run had.
-        options: The code for further arguments, by name.
+        options: Further arguments, by name.
         timing: That of the sweep.
         declared: The objectives that the model brings along.
         has_rules: Whether it has a monitor.
     """
 
-    model: str
+    model: str | Name
     inject: tuple[Fault, ...]
-    options: Mapping[str, str]
+    options: Mapping[str, object]
     timing: Timing
-    declared: Sequence[Limit]
+    declared: Sequence[Limit] = ()
     has_rules: bool = False
 
-    def line_for(self, finding: Finding) -> str | None:
-        """Return the assertion for a finding, unless its fault was tolerated."""
+    def on_finding(self, finding: Finding) -> str | None:
+        """Return the test for a cell, unless its fault was tolerated."""
         if finding.verdict == TOLERATED:
             return None
-        is_doubled = finding.verdict == DOWN or finding.probe.is_doubled
-        faults = ", ".join(map(as_code, (*self.inject, *finding.probe.faults)))
-        arguments = {
-            "inject": f"[{faults}]",
-            "until": as_code(self.timing.doubled if is_doubled else self.timing.until),
-            **self.options,
-        }
-        limits = finding.missed
-        if finding.verdict == DOWN:  # a fix brings the system back, but cannot undo the fault
-            warm_up = self.timing.periods[-1][0]
-            arguments["warm_up"] = as_code(warm_up)
-            if any(map(needs_whole_run, (*self.declared, *limits))):
-                arguments["until"] = as_code(warm_up + self.timing.until - self.timing.since)
-        else:
-            limits = tuple(limit for limit in limits if limit not in self.declared)
-        for name, is_upper in ("at_most", True), ("at_least", False):
-            if own := {each.metric: each.value for each in limits if each.is_upper == is_upper}:
-                arguments[name] = repr(own)
-        if finding.verdict == DEFECT and not (self.declared or self.has_rules):
-            arguments["at_least"] = "{'count': 0}"  # a gate needs a check, which any defect fails
-        keywords = ", ".join(f"{name}={text}" for name, text in arguments.items())
-        return without_secrets(f"assert lab.gate({self.model}, {keywords})")
+        if finding.verdict == DOWN:
+            return self._test(finding.probe, self._on_recovery(finding.missed))
+        arguments = _bounds([limit for limit in finding.missed if limit not in self.declared])
+        if finding.verdict == DEFECT:
+            arguments |= self._some_check()
+        return self._test(finding.probe, arguments)
+
+    def on_defect(self, probe: Probe) -> str:
+        """Return the test for a schedule that violates an invariant or exposes a bug."""
+        arguments = {"seeds": [probe.seed], **self._some_check()}
+        if self.declared:  # even a correct model misses them while the faults last
+            arguments["warm_up"] = self.timing.periods[0][0]
+        return self._test(probe, arguments)
+
+    def on_limit(self, probe: Probe, limit: Limit) -> str:
+        """Return the test for a schedule that breaks a limit: for good, if the probe is doubled."""
+        arguments = self._on_recovery([limit]) if probe.is_doubled else _bounds([limit])
+        return self._test(probe, {"seeds": [probe.seed], **arguments})
+
+    def _on_recovery(self, limits: Sequence[Limit]) -> dict[str, Any]:
+        """Judge only the end, since a fix brings the system back, but cannot undo the fault."""
+        warm_up, until = self.timing.periods[-1]
+        if any(map(needs_whole_run, (*self.declared, *limits))):
+            until = warm_up + self.timing.until - self.timing.since
+        return {"until": until, "warm_up": warm_up, **_bounds(limits)}
+
+    def _some_check(self) -> dict[str, Any]:
+        """Return a check that any defect fails, if a gate would otherwise have none."""
+        return {} if self.declared or self.has_rules else {"at_least": {"count": 0}}
+
+    def _test(self, probe: Probe, own: Mapping[str, object]) -> str:
+        until = self.timing.doubled if probe.is_doubled else self.timing.until
+        arguments = {"inject": [*self.inject, *probe.faults], "until": until, **self.options, **own}
+        for name in ("until", "warm_up"):
+            if isinstance(time := arguments.get(name), float) and time.is_integer():
+                arguments[name] = int(time)
+        return Script().asserting_gate(self.model, arguments)
 
 
-def code_for_model(given: object, source: Source) -> str:
+def argument_for_model(given: object) -> str | Name:
     """Return the first argument as the user wrote it, or else a name that stands for it."""
     if isinstance(given, str | PathLike) and not is_inline(given):
-        return repr(fspath(given))
+        return str(fspath(given))
     if isinstance(given, Recording):
-        return "run"
-    is_named = (
-        source.function is given and source.name.isidentifier() and hasattr(given, "__code__")
-    )
-    return source.name if is_named else "model"
+        return Name("run")
+    return Name.of(given) or Name("model")
 
 
-def code_for_overrides(overrides: Overrides) -> str:
-    """Return the overrides as a dict, without secrets."""
-    return repr(Masks().shown(arguments_in(overrides)))
+def argument_for_overrides(overrides: Overrides) -> object:
+    """Return the overrides as a dict, or their name if one is a secret or has no code."""
+    arguments = arguments_in(overrides)
+    try:
+        Script().code(arguments)
+    except NoCode:
+        return Name("overrides")
+    return Name("overrides") if secrets_in(None, arguments) else arguments
+
+
+def _bounds(limits: Sequence[Limit]) -> dict[str, Any]:
+    bounds: dict[str, Any] = {}
+    for name, is_upper in ("at_most", True), ("at_least", False):
+        if own := {each.metric: each.value for each in limits if each.is_upper == is_upper}:
+            bounds[name] = own
+    return bounds

@@ -5,28 +5,30 @@ from __future__ import annotations
 from dataclasses import KW_ONLY, dataclass
 from functools import cached_property
 from operator import index
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Final, TypeVar
 
 import polars as pl
 
+from foundation_lab.documents.blocks import Listing, Paragraph
 from foundation_lab.documents.frames import with_units
 from foundation_lab.documents.result import Result
-from foundation_lab.errors import InvalidRecording, SimulationFailed
 from foundation_lab.experiments.fault_sweep import wording
 from foundation_lab.experiments.fault_sweep.search import TOLERATED
-from foundation_lab.recording.objectives import names
-from foundation_lab.recording.objectives.declaring import Objective
 from foundation_lab.units.values import SECONDS
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from foundation_lab.charts.drawing.chart import Chart
+    from foundation_lab.documents.blocks import Block
     from foundation_lab.documents.card import Card
+    from foundation_lab.experiments.fault_sweep.cells import Cell
     from foundation_lab.experiments.fault_sweep.regression import GateCall
     from foundation_lab.experiments.fault_sweep.runner import Models
     from foundation_lab.experiments.fault_sweep.search import Finding
     from foundation_lab.recording.recording import Recording
+
+_T = TypeVar("_T")
 
 _SCHEMA: Final = {
     **dict.fromkeys(("target", "fault", "verdict"), pl.String),
@@ -47,6 +49,7 @@ class FaultSweep(Result):
         name: The name of the model.
         seeds: The seeds with which each fault was tried.
         runs: The number of runs that the search needed.
+        interrupted: Whether Ctrl-C ended the search, so that some rows are missing.
     """
 
     name: str
@@ -56,16 +59,12 @@ class FaultSweep(Result):
     _: KW_ONLY
     seeds: Sequence[int]
     runs: int
-    _unfinished: int
+    interrupted: bool
+    _undecided: Sequence[Cell]
     _setting: Sequence[str]
     _cautions: Sequence[str]
 
     _title = "Fault sweep"
-
-    @property
-    def interrupted(self) -> bool:
-        """Whether Ctrl-C ended the search, so that some rows are missing."""
-        return self._unfinished > 0
 
     @cached_property
     def frame(self) -> pl.DataFrame:
@@ -80,7 +79,7 @@ class FaultSweep(Result):
           duration does, and 0 for a fault without a duration.
         - `missed`, `failed_seeds`: the metrics or the defect behind the verdict, and how many seeds
           have it, at the shortest duration with that verdict.
-        - `test`: an assertion with `lab.gate` that fails until the model is fixed.
+        - `test`: an assertion with `lab.gate`, with its imports, that fails until the model is fixed.
         """
         rows = [
             (
@@ -94,7 +93,7 @@ class FaultSweep(Result):
                 each.defect_at,
                 each.cell.fault.start,
                 wording.parameters_text(each.cell.fault),
-                self._call.line_for(each),
+                self._call.on_finding(each),
             )
             for each in self._findings
         ]
@@ -119,31 +118,12 @@ class FaultSweep(Result):
         Raises:
             InvalidRecording: If the rerun differs, so the model depends on more than its seed.
         """
-        if not -len(self._findings) <= index(row) < len(self._findings):
-            raise IndexError(
-                f"row={row} is out of range. The frame has {len(self._findings)} rows."
-            )
-        finding = self._findings[row]
-        objectives = [
-            Objective.named(metric, **{"at_most" if is_upper else "at_least": value})
-            for metric, value, is_upper in finding.missed
-            if names.unit_of(names.split(metric)[1])
-            and (metric, value, is_upper) not in self._call.declared
-        ]
-        try:
-            run: Any = self._models.of(finding.probe, objectives).run(
-                finding.probe.seed, events=True
-            )
-        except SimulationFailed as error:
-            if not finding.trial.defect:
-                raise
-            run = error.recording
-        if finding.trial.digest not in {None, run.digest}:
-            raise InvalidRecording(
-                f"Cannot reproduce row {row}: the rerun has a different digest. The model has "
-                "changed since the sweep, or is not deterministic."
-            )
-        return run  # type: ignore[no-any-return]
+        finding = row_of(self._findings, row)
+        added = [limit for limit in finding.missed if limit not in self._call.declared]
+        trial = finding.trial
+        return self._models.recording(
+            finding.probe, added, trial.digest, may_raise=bool(trial.defect)
+        )
 
     def __bool__(self) -> bool:
         return not self.interrupted and all(each.verdict == TOLERATED for each in self._findings)
@@ -152,8 +132,26 @@ class FaultSweep(Result):
     def _card(self) -> Card:
         return wording.card_of(self)
 
+    def _blocks(self) -> Sequence[Block]:
+        return with_test(self._card, self.frame["test"].drop_nulls().to_list())
+
     def _chart(self) -> Chart:
         """Return the heat map, which `lab.plot` draws."""
         from foundation_lab.experiments.fault_sweep.plot import heat_map  # noqa: PLC0415  (slow)
 
         return heat_map(self)
+
+
+def row_of(rows: Sequence[_T], row: int) -> _T:
+    """Return what stands behind a row of a frame."""
+    if not -len(rows) <= index(row) < len(rows):
+        raise IndexError(f"row={row} is out of range. The frame has {len(rows)} rows.")
+    return rows[row]
+
+
+def with_test(card: Card, tests: Sequence[str]) -> list[Block]:
+    """Return the blocks of a card, with the first test, if there is one, above the footer."""
+    *blocks, footer = card.blocks()
+    if tests:
+        blocks += [Paragraph(["this test repeats the first row"]), Listing(tests[0])]
+    return [*blocks, footer]

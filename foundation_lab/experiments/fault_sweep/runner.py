@@ -4,24 +4,31 @@ from __future__ import annotations
 
 from collections import deque
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Any, Final, cast
 
+from foundation_lab.errors import InvalidRecording, SimulationFailed
 from foundation_lab.experiments.fault_sweep.search import Finding, Probe, Search, Steps
 from foundation_lab.experiments.models.function import FunctionModel
+from foundation_lab.experiments.running.pool import MOST_SUBMITTED
 from foundation_lab.faults.as_code import as_code
+from foundation_lab.recording.objectives import names
+from foundation_lab.recording.objectives.declaring import Objective
 from foundation_lab.recording.texts.secrets import without_secrets
+from foundation_lab.units.formatting import count_text
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
+    from collections.abc import Callable, Iterable, Iterator, Sequence
 
     from foundation_lab.experiments.experiment import Experiment
     from foundation_lab.experiments.fault_sweep.cells import Cell, Timing
     from foundation_lab.experiments.fault_sweep.criteria import Criteria
+    from foundation_lab.experiments.fault_sweep.meter import Meter
     from foundation_lab.experiments.fault_sweep.trial import Trial
+    from foundation_lab.experiments.metrics import Limit
     from foundation_lab.experiments.models.scenario import ScenarioModel
     from foundation_lab.experiments.outcome import Outcome
     from foundation_lab.experiments.results import Runs
-    from foundation_lab.recording.objectives.declaring import Objective
+    from foundation_lab.recording.recording import Recording
 
 _AT_ONCE: Final = 4
 """The searches in progress for each worker. More would leave fewer complete after Ctrl-C."""
@@ -47,15 +54,55 @@ class Models:
             return replace(model, source=replace(model.source, faults=faults, objectives=applied))
         return replace(model, faults=faults, objectives=(*model.objectives, *objectives))
 
+    def recording(
+        self, probe: Probe, limits: Iterable[Limit], digest: str | None, *, may_raise: bool
+    ) -> Recording:
+        """Make a run again, with limits as further objectives. It must have any known `digest`."""
+        objectives = [
+            Objective.named(metric, **{"at_most" if is_upper else "at_least": value})
+            for metric, value, is_upper in limits
+            if names.unit_of(names.split(metric)[1])
+        ]
+        try:
+            run: Any = self.of(probe, objectives).run(probe.seed, events=True)
+        except SimulationFailed as error:
+            if not may_raise:
+                raise
+            run = error.recording
+        if digest not in {None, run.digest}:
+            raise InvalidRecording(
+                "Cannot reproduce this row: the rerun has a different digest. The model has "
+                "changed since the sweep, or is not deterministic."
+            )
+        return cast("Recording", run)
+
+
+def most_runs(cells: Iterable[Cell], seeds: Sequence[int]) -> int:
+    """Return the runs of the full grid at both lengths, with the longer ones without a fault."""
+    return len(seeds) * (1 + 2 * sum(len(cell.durations) for cell in cells))
+
 
 class Runner:
-    """Makes and judges each run once. The `outcomes` without a fault must come first."""
+    """Makes and judges each run once. The `outcomes` without a fault must come first.
+
+    Attributes:
+        models, criteria, meter: As passed.
+        at_once: How many searches or schedules to have in progress.
+    """
 
     def __init__(
-        self, experiment: Experiment, models: Models, timing: Timing, criteria: Criteria
+        self,
+        experiment: Experiment,
+        models: Models,
+        timing: Timing,
+        criteria: Criteria,
+        meter: Meter,
     ) -> None:
-        self._experiment, self._models, self._timing = experiment, models, timing
-        self.criteria = criteria
+        self._experiment, self._timing = experiment, timing
+        self.models, self.criteria, self.meter = models, criteria, meter
+        self.at_once = _AT_ONCE * (experiment.workers or _USUAL_WORKERS)
+        if experiment.executor:
+            self.at_once = MOST_SUBMITTED
         self._settings: dict[tuple[str, bool], Runs] = {}
         self._trials: dict[tuple[Runs, int], Trial] = {}
         experiment.metrics = [limit.metric for limit in criteria.limits]
@@ -70,36 +117,57 @@ class Runner:
         self._experiment.run(plan)
         return [runs.outcomes[seed] for runs, seed in keys]
 
-    def findings(self, cells: Sequence[Cell], seeds: Sequence[int]) -> Iterator[Finding]:
-        """Yield the finding for each cell as soon as its search has ended."""
-        experiment, waiting = self._experiment, deque(cells)
-        most = (
-            len(cells) if experiment.executor else _AT_ONCE * (experiment.workers or _USUAL_WORKERS)
-        )
-        asking: dict[Steps[Finding], list[Probe]] = {}
+    def trials(self, probes: Sequence[Probe]) -> list[Trial]:
+        """Return the verdicts on some runs."""
+        usual = [Probe((), probe.seed) for probe in probes if not probe.is_doubled]
+        self.outcomes([*usual, *probes])
+        return [self._trial(probe) for probe in probes]
+
+    def unmeasured(
+        self, calls: Sequence[tuple[Callable[[int], Outcome], int]]
+    ) -> Iterator[Outcome]:
+        """Yield the results of functions that each run the model with a seed, in their order."""
+        return self._experiment.run_unsaved(self._runs_of(_NO_FAULT), calls)
+
+    def findings(
+        self, cells: Sequence[Cell], seeds: Sequence[int], later_runs: int = 0
+    ) -> Iterator[Finding]:
+        """Yield the finding for each cell as soon as its search has ended, also after Ctrl-C."""
+        waiting = deque(cells)
+        asking: dict[Steps[Finding], tuple[Cell, list[Probe]]] = {}
         while waiting or asking:
-            while waiting and len(asking) < most:
-                steps = Search(waiting.popleft(), seeds, self.criteria).steps()
-                asking[steps] = next(steps)
-            experiment.unplanned = len(waiting) * len(seeds)
-            self._judge([probe for probes in asking.values() for probe in probes])
-            for steps in list(asking):
-                try:
-                    while (trials := self._known(asking[steps])) is not None:
-                        asking[steps] = steps.send(trials)
-                except StopIteration as end:
-                    del asking[steps]
-                    yield end.value
+            while waiting and len(asking) < self.at_once:
+                cell = waiting.popleft()
+                steps = Search(cell, seeds, self.criteria).steps()
+                asking[steps] = cell, next(steps)
+            undecided = [*waiting, *(cell for cell, _ in asking.values())]
+            decided = len(cells) - len(undecided)
+            text = f"{decided:,} of {count_text(len(cells), 'fault')} decided"
+            self.meter.expect(most_runs(undecided, seeds) + later_runs, text, decided / len(cells))
+            try:
+                self.outcomes([probe for _, probes in asking.values() for probe in probes])
+            except KeyboardInterrupt:
+                yield from self._advance(asking)
+                raise
+            yield from self._advance(asking)
 
-    def _judge(self, probes: Sequence[Probe]) -> None:
-        new = [probe for probe in probes if self._known([probe]) is None]
-        for probe, outcome in zip(new, self.outcomes(new), strict=True):
-            usual = None if probe.is_doubled else self._runs_of(_NO_FAULT).outcomes[probe.seed]
-            self._trials[self._runs_of(probe), probe.seed] = self.criteria.judge(outcome, usual)
+    def _advance(self, asking: dict[Steps[Finding], tuple[Cell, list[Probe]]]) -> Iterator[Finding]:
+        """Take each search as far as the finished runs allow, and remove those that end."""
+        for steps, (cell, probes) in list(asking.items()):
+            try:
+                while all(probe.seed in self._runs_of(probe).outcomes for probe in probes):
+                    probes = steps.send([self._trial(probe) for probe in probes])  # noqa: PLW2901
+                asking[steps] = cell, probes
+            except StopIteration as end:
+                del asking[steps]
+                yield end.value
 
-    def _known(self, probes: Sequence[Probe]) -> list[Trial] | None:
-        keys = [(self._runs_of(probe), probe.seed) for probe in probes]
-        return [self._trials[key] for key in keys] if self._trials.keys() >= {*keys} else None
+    def _trial(self, probe: Probe) -> Trial:
+        key = runs, seed = self._runs_of(probe), probe.seed
+        if key not in self._trials:
+            usual = None if probe.is_doubled else self._runs_of(_NO_FAULT).outcomes[seed]
+            self._trials[key] = self.criteria.judge(runs.outcomes[seed], usual)
+        return self._trials[key]
 
     def _runs_of(self, probe: Probe) -> Runs:
         key = text, is_doubled = ", ".join(map(as_code, probe.faults)), probe.is_doubled
@@ -108,6 +176,6 @@ class Runner:
             objectives = self.criteria.objectives(later if is_doubled else [first])
             until = self._timing.doubled if is_doubled else self._timing.until
             setting = {"inject": without_secrets(text), "until": until}
-            model = self._models.of(probe, objectives)
+            model = self.models.of(probe, objectives)
             self._settings[key] = self._experiment.add_model(setting, model)
         return self._settings[key]

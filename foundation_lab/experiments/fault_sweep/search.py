@@ -33,6 +33,7 @@ from __future__ import annotations
 from collections.abc import Callable, Generator, Iterator, Sequence
 from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias, TypeVar
 
+from foundation_lab.experiments.fault_sweep.trial import misses_beyond
 from foundation_lab.prose import Note
 
 if TYPE_CHECKING:
@@ -216,7 +217,8 @@ class Search:
         longer = yield from self._run(duration, list(usual), is_doubled=True)
         found: _Failed = {}
         for seed, limits in suspects.items():
-            misses = {each: _misses(each, longer.get(seed), usual.get(seed)) for each in limits}
+            pair = longer.get(seed), usual.get(seed)
+            misses = {each: misses_beyond(each, *pair) for each in limits}
             # Seed 2 has [True, False, False, False] after 10 s, and four times True after 20 s. An
             # empty list means that no quarter could be judged. `all` would accept it, but it is a
             # doubt and no evidence.
@@ -273,11 +275,3 @@ class Search:
             probe=Probe(self._cell.lasting(at), seed, is_doubled),
             trial=self._trials[at, seed, is_doubled],
         )
-
-
-def _misses(limit: Limit, trial: Trial | None, baseline: Trial | None) -> list[bool]:
-    """Return whether a run misses a limit, for each period in which its baseline meets it."""
-    if trial is None or baseline is None:
-        return []
-    pairs = zip(trial.misses_by_period(limit), baseline.misses_by_period(limit), strict=False)
-    return [is_missed for is_missed, is_missed_anyway in pairs if not is_missed_anyway]

@@ -53,11 +53,29 @@ class Trial:
             limit = limit._replace(value=min(limit.value, 1))
         return [not limit.allows(value) for value in self.by_period.get(limit.metric, ())]
 
+    def has_periods(self, limit: Limit) -> bool:
+        """Return whether a limit can be judged in a part of a run."""
+        return bool(self.misses_by_period(limit))
+
+    def misses_at_the_end(self, limit: Limit) -> bool:
+        """Return whether a limit is missed in the last period, or else in the whole run."""
+        if self.has_periods(limit):
+            return self.misses_by_period(limit)[-1]
+        return limit in self.missed
+
     def keeps_improving(self, limit: Limit) -> bool:
         """Return whether a metric comes closer to its limit with every period."""
         values = self.by_period.get(limit.metric, [None])
         distances = [abs(value - limit.value) for value in values if value is not None]
         return len(distances) == len(values) and all(b < a for a, b in pairwise(distances))
+
+
+def misses_beyond(limit: Limit, trial: Trial | None, baseline: Trial | None) -> list[bool]:
+    """Return whether a run misses a limit, for each period in which its baseline meets it."""
+    if trial is None or baseline is None:
+        return []
+    pairs = zip(trial.misses_by_period(limit), baseline.misses_by_period(limit), strict=False)
+    return [is_missed for is_missed, is_missed_anyway in pairs if not is_missed_anyway]
 
 
 def needs_whole_run(limit: Limit) -> bool:

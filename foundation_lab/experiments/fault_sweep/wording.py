@@ -22,6 +22,7 @@ from foundation_lab.units.values import COUNT, SECONDS, TEXT
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
+    from foundation_lab.experiments.fault_sweep.cells import Cell
     from foundation_lab.experiments.fault_sweep.result import FaultSweep
     from foundation_lab.experiments.fault_sweep.search import Finding
     from foundation_lab.faults import Fault
@@ -30,6 +31,9 @@ _MOST_ROWS: Final = 20
 """The rows that fit on a screen. The heat map, the frame and a workbook have all of them."""
 
 _LONGEST_DEFECT: Final = 80
+_MOST_UNDECIDED: Final = 10
+
+PARTIAL: Final = "partial result of an interrupted search"
 
 _NO_PROOF: Final = (
     "a tolerated fault is no proof: another start time or seed may break the model, and a shorter "
@@ -45,9 +49,8 @@ def card_of(found: FaultSweep) -> Card:
     counts = [f"{verdicts[each]:,} {each}" for each in reversed(VERDICTS) if verdicts[each]]
     lines = []
     if broken:
-        lines.append(f"{count_text(len(findings), 'fault')} tried: {', '.join(counts)}")
+        lines.append(f"{_tried(found)}: {', '.join(counts)}")
         lines += [broken[0].trial.defect] if broken[0].trial.defect else []
-        lines.append(f"to keep the first row as a test: {code(found._call.line_for(broken[0]))}")
     idle = _on_idle_targets(findings)
     tested_nothing = all(each.met_no_work for each in findings)
     cautions = [*_on_interruption(found), *found._cautions, *_doubts(findings)]
@@ -82,7 +85,7 @@ def parameters_text(fault: Fault) -> str:
     """Return the settings of a fault that are not its defaults, its target or its time."""
     arguments = arguments_of(fault).items()
     return without_secrets(
-        ", ".join(f"{key}={text}" for key, text in arguments if key not in SCHEDULE)
+        ", ".join(f"{key}={text}" for key, text in arguments if key not in {*SCHEDULE, "groups"})
     )
 
 
@@ -102,32 +105,42 @@ def length_text(duration: float | None) -> str:
 
 def _headline(found: FaultSweep) -> str:
     if not found._findings:
-        return "the search was interrupted before any fault had a verdict"
+        return f"{PARTIAL}: no fault has a verdict"
     first = found._findings[0]
+    if not found.interrupted:
+        if first.verdict == TOLERATED:
+            return f"every fault was tolerated ({_tried(found)})"
+        return _effect(first, found)
     if first.verdict == TOLERATED:
-        tried = count_text(len(found._findings), "fault")
-        return (
-            f"{tried} tolerated before the interruption"
-            if found.interrupted
-            else (f"every fault was tolerated ({tried} tried)")
-        )
+        return f"{PARTIAL}: {_tried(found)} and tolerated"
+    return f"{PARTIAL}, with {_tried(found)}: {_effect(first, found)}"
+
+
+def _tried(found: FaultSweep) -> str:
+    decided = len(found._findings)
+    if found._undecided:
+        return f"{decided:,} of {count_text(decided + len(found._undecided), 'fault')} decided"
+    return f"{count_text(decided, 'fault')} tried"
+
+
+def _effect(first: Finding, found: FaultSweep) -> str:
     metrics = first_few(map(code, missed_text(first).split(", ")), 2)
     is_gap = any(gap.limit in first.missed for gap in first.trial.gaps)
     effect = {
         DEFECT: "violates an invariant"
         if first.trial.is_violation
         else "exposes a bug in the model",
-        DOWN: "is enough to keep the system down",
+        DOWN: f"leaves the system not recovered by {duration_text(found._call.timing.doubled)}",
         MISSED: f"loses work that no limit covers ({metrics})"
         if is_gap
         else f"breaks the limit on {metrics}",
     }[first.verdict]
     length = f" lasting {duration_text(first.duration)}" if first.duration else ""
-    return f"{_name(first)}{length} {effect}"
+    return f"{_name(first.cell)}{length} {effect}"
 
 
-def _name(finding: Finding) -> str:
-    return name_faults((finding.cell.fault.kind, target) for target in finding.cell.targets)
+def _name(cell: Cell) -> str:
+    return name_faults((cell.fault.kind, target) for target in cell.targets)
 
 
 def _table(found: FaultSweep, shown: int) -> Table:
@@ -169,8 +182,9 @@ def _missed_cell(finding: Finding) -> Worded:
 
 
 def _on_interruption(found: FaultSweep) -> Iterator[str]:
-    if found.interrupted:
-        yield f"Ctrl-C ended the search with {count_text(found._unfinished, 'fault')} undecided"
+    if found._undecided:
+        undecided = first_few(map(_name, found._undecided), _MOST_UNDECIDED)
+        yield f"Ctrl-C left {count_text(len(found._undecided), 'fault')} undecided: {undecided}"
 
 
 def _doubts(findings: Sequence[Finding]) -> Iterator[str]:
@@ -192,4 +206,4 @@ def _on_idle_targets(findings: Sequence[Finding]) -> list[str]:
 
 
 def _names(findings: Sequence[Finding]) -> str:
-    return first_few(map(_name, findings), 3)
+    return first_few([_name(each.cell) for each in findings], 3)

@@ -66,6 +66,7 @@ from foundation_lab.units.model_time import (
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
+    from contextlib import AbstractContextManager
     from datetime import timedelta
 
     import polars as pl
@@ -690,6 +691,13 @@ class FunctionModel:
         if is_of_scenario and not (source.objectives or source.failures or source.faults):
             return result
         return source._with_origin(result, obstacle)
+
+    def undrained(
+        self, seed: int, prepare: Callable[[Simulation], object], until: float | None
+    ) -> AbstractContextManager[tuple[Simulation, Recording | Aggregates]]:
+        """Make a changed run, by default of the usual length, and leave its open work as it is."""
+        end = self.source.until if until is None else until
+        return replace(self.source, seed=seed)._repeated("repeat", prepare, end)
 
 
 def _conclude_once(sim: Simulation) -> None:

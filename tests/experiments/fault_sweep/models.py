@@ -19,9 +19,10 @@ def answers(found):
 
 def gate_of(found, row=0, **names):
     """Return the verdicts of a row's test, in which `names` stand for the model."""
-    call = found.frame["test"][row].removeprefix("assert ").removesuffix(")")
-    scope = {name: getattr(fl, name) for name in ("Crash", "Pause", "Partition", "lab")}
-    return eval(f"{call}, workers=0, progress=False)", scope | names)
+    imports, _, call = found.frame["test"][row].partition("assert ")
+    exec(imports, names)
+    call = call.removesuffix(")").rstrip(",\n")
+    return eval(f"{call}, workers=0, progress=False)", names)
 
 
 def kiosk(seed=1, *, timeout=None, service_time=0.01, objectives=None, until_time=None):

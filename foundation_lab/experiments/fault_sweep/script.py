@@ -1,0 +1,138 @@
+"""Writes a call of `lab.gate` as code that runs as it is pasted, with its imports.
+
+`faults.as_code` writes the text that recordings store, which names classes that are not public.
+"""
+
+from __future__ import annotations
+
+import inspect
+import math
+import sys
+from collections import defaultdict
+from datetime import timedelta
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
+
+import msgspec
+
+import foundation_lab
+from foundation_lab.experiments.arguments import scalar, secrets_in
+from foundation_lab.faults import Fault
+from foundation_lab.faults.as_code import arguments_of, as_code
+from foundation_lab.faults.fault import SCHEDULE
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+_PACKAGE: Final = "foundation_lab"
+_LONGEST_LINE: Final = 100
+
+
+class NoCode(Exception):
+    """No expression creates a value."""
+
+
+class Name(NamedTuple):
+    """A name that is imported from a `module`, or else must be defined where the code is pasted."""
+
+    name: str
+    module: str | None = None
+
+    @classmethod
+    def of(cls, value: object) -> Name | None:
+        """Return the name of a function or a class."""
+        is_named = inspect.isfunction(value) or inspect.isclass(value)
+        name = getattr(value, "__name__", "")
+        if not (is_named and name.isidentifier()):
+            return None
+        for module in (_PACKAGE, value.__module__):
+            is_importable = module != "__main__" and all(map(str.isidentifier, module.split(".")))
+            if is_importable and getattr(sys.modules.get(module), name, None) is value:
+                return cls(name, module)
+        return cls(name)
+
+
+class Script:
+    """Collects the imports of the code that it writes."""
+
+    def __init__(self) -> None:
+        self._imports: dict[str, set[str]] = defaultdict(set, {_PACKAGE: {"lab"}})
+
+    def asserting_gate(self, model: object, arguments: Mapping[str, Any]) -> str:
+        """Return the imports and the assertion. A long one has a line for each fault."""
+        texts = {name: self.code(value) for name, value in arguments.items()}
+        parts = [self.code(model), *(f"{name}={text}" for name, text in texts.items())]
+        call = f"assert lab.gate({', '.join(parts)})"
+        if len(call) > _LONGEST_LINE:
+            if len(arguments["inject"]) > 1:
+                faults = "".join(f"        {self.code(each)},\n" for each in arguments["inject"])
+                parts[1] = f"inject=[\n{faults}    ]"
+            call = "assert lab.gate(\n" + "".join(f"    {part},\n" for part in parts) + ")"
+        imports = [
+            f"from {module} import {', '.join(sorted(names))}"
+            for module, names in sorted(self._imports.items())
+        ]
+        return "\n".join([*imports, "", call])
+
+    def code(self, value: Any) -> str:
+        """Return an expression for a value, or raise `NoCode`."""
+        value = scalar(value)
+        kind = type(value)
+        if isinstance(value, Name):
+            if value.module is not None:
+                self._imports[value.module].add(value.name)
+            return value.name
+        if kind is float and not math.isfinite(value):
+            return f"float('{value}')"
+        if value is None or kind in {bool, int, float, str, bytes}:
+            return repr(value)
+        if kind is dict:
+            items = (f"{self.code(key)}: {self.code(each)}" for key, each in value.items())
+            return f"{{{', '.join(items)}}}"
+        if kind is list:
+            return f"[{', '.join(map(self.code, value))}]"
+        if kind is tuple:
+            return f"({', '.join(map(self.code, value))}{',' * (len(value) == 1)})"
+        if kind is timedelta:
+            self._imports["datetime"].add("timedelta")
+            return repr(value).removeprefix("datetime.")
+        if isinstance(value, msgspec.Struct):
+            return self._struct(value)
+        if (name := Name.of(value)) and name.module:
+            return self.code(name)
+        raise NoCode
+
+    def _struct(self, value: msgspec.Struct) -> str:
+        fields = {name: getattr(value, name) for name in arguments_of(value)}
+        maker: object = type(value)
+        if isinstance(value, Fault):
+            texts = {name: self._of_fault(name, each) for name, each in fields.items()}
+        else:
+            texts = {name: self.code(each) for name, each in fields.items()}
+            if type(value).__module__.startswith(f"{_PACKAGE}."):
+                maker = _public_maker(value, fields)
+        keywords = ", ".join(f"{name}={text}" for name, text in texts.items())
+        return f"{self.code(Name.of(maker))}({keywords})"
+
+    def _of_fault(self, name: str, value: object) -> str:
+        """Return an argument of a fault. Its name stands for a secret, or a value without code."""
+        if isinstance(value, float):
+            return as_code(value)
+        if name == "groups" and isinstance(value, tuple):
+            return self.code([list(group) for group in value])
+        if name not in SCHEDULE and secrets_in(name, value):
+            return name
+        try:
+            return self.code(value)
+        except NoCode:
+            return name
+
+
+def _public_maker(value: msgspec.Struct, fields: Mapping[str, object]) -> object:
+    """Return the function that makes one of our values, as `exponential` does, or its class."""
+    function = getattr(foundation_lab, type(value).__name__.lower(), None)
+    try:
+        if callable(function) and function(**fields) == value:
+            return function
+    except (TypeError, ValueError):  # its parameters differ from the fields
+        pass
+    return type(value)
