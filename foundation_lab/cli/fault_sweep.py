@@ -8,6 +8,9 @@ from typing import TYPE_CHECKING, Annotated
 import typer
 
 from foundation_lab.cli.app import (
+    FAILED,
+    INTERRUPTED,
+    MISSED,
     AsJson,
     Overrides,
     ScenarioFile,
@@ -53,7 +56,16 @@ Durations = Annotated[
     Texts, option("--duration", "TIME", "Duration to try, such as 2s. Repeatable.")
 ]
 Pairs = Annotated[bool, typer.Option("--pairs", help="Also try pairs that were tolerated alone.")]
-Seeds = Annotated[int, option("--seeds", "N", "Number of seeds per fault.", min=1)]
+Seeds = Annotated[
+    int | None, option("--seeds", "N", "Number of seeds per fault. Defaults to 3.", min=1)
+]
+Schedules = Annotated[
+    int | None,
+    option("--schedules", "N", "Try so many random sequences of faults instead.", min=1),
+]
+Targets = Annotated[
+    Texts, option("--target", "NAME", "Component or agent to strike. Repeatable. Defaults to all.")
+]
 Out = Annotated[
     Path | None,
     option("--out", "DIR", "Directory for the finished runs. Defaults to runs/SCENARIO-faults."),
@@ -72,10 +84,12 @@ def fault_sweep(
     scenario: ScenarioFile,
     at_most: AtMost = None,
     at_least: AtLeast = None,
+    schedules: Schedules = None,
+    targets: Targets = None,
     faults: Faults = None,
     durations: Durations = None,
     pairs: Pairs = False,
-    seeds: Seeds = 3,
+    seeds: Seeds = None,
     each: Each = False,
     variant: Variant = None,
     seed: Seed = None,
@@ -93,6 +107,8 @@ def fault_sweep(
 
     Tries each standard fault on each component, and writes a report with a heat map. Exits with
     code 0 whatever it finds; to fail a CI job, use the test that it prints.
+
+    With --schedules, tries random sequences of faults, and exits with code 1 if one breaks the model.
     """
     from foundation_lab import lab
 
@@ -106,6 +122,8 @@ def fault_sweep(
     with reported():
         found = lab.fault_sweep(
             given,
+            schedules=schedules,
+            targets=targets or None,
             faults=[*map(_fault, faults)] if faults else None,
             durations=durations,
             pairs=pairs,
@@ -118,14 +136,21 @@ def fault_sweep(
     with until_pipe_is_closed():
         if as_json:
             facts = {name: getattr(found, name) for name in ("headline", "cautions", "interrupted")}
-            print_json({**facts, "faults": found.frame.to_dicts()})
+            if isinstance(found, lab.FaultSchedules):
+                print_json({**facts, "schedules": found.schedules, "rules": found.frame.to_dicts()})
+            else:
+                print_json({**facts, "faults": found.frame.to_dicts()})
         else:
             print_blocks(found._blocks())
-    if found.interrupted:
+    if found.interrupted and schedules is None:
         raise interrupted(folder)
+    if found.interrupted:  # schedules are not saved, so there is nothing to resume
+        raise typer.Exit(INTERRUPTED)
     with reported():
         page = found.report(report or folder / "faults.html")
     say(f"note: Report saved to {page}")
+    if schedules is not None and not found:
+        raise typer.Exit(MISSED if found.frame.height else FAILED)
 
 
 def _fault(text: str) -> Fault:

@@ -28,7 +28,7 @@ from foundation_lab.experiments.models.scenario import ScenarioModel
 from foundation_lab.experiments.models.stored import source_of_call
 from foundation_lab.experiments.outcome import Model, Outcome
 from foundation_lab.experiments.reuse import store
-from foundation_lab.experiments.settings import Masks, as_text, as_yaml
+from foundation_lab.experiments.settings import Masks, as_text, as_yaml, labels
 from foundation_lab.faults.outside import FaultChanges
 from foundation_lab.output.ownership import RUNS, is_experiment
 from foundation_lab.recording.objectives.stored import scenario_for_today
@@ -45,6 +45,9 @@ _MOST_SCENARIO_BYTES: Final = 20_000_000
 needs them only for units and for the changes of variants, which is not worth a larger file."""
 
 _WITHOUT_EVENTS: Final = "Saved results do not include events or code"
+_BASELINE_OF_FAULT_SWEEP: Final = "inject=, until="
+"""How the label begins that a fault sweep gives to its runs without a fault."""
+
 _OLD_FORMAT_NOTE: Final = "saved by an earlier version, without limits or forecast ranges"
 
 
@@ -188,9 +191,18 @@ def read(folder: Path) -> SavedResults:
         raise InvalidFile(
             f"{folder}: no saved sweep found. Pass a folder written by out= or save()."
         )
-    if not (folder / store.RESULTS).is_file():
-        return _rebuilt(folder)
-    return _decoded(folder / store.RESULTS)
+    if (folder / store.RESULTS).is_file():
+        results = _decoded(folder / store.RESULTS)
+        # Up to 0.10.0, a fault sweep saved its runs as results, without the rules that judged them.
+        settings = labels([each.values for each in results.settings if "inject" in each.values][:1])
+    else:
+        results, settings = None, [run.setting for run in store.runs_in(folder)]
+    if any(label.startswith(_BASELINE_OF_FAULT_SWEEP) for label in settings):
+        raise InvalidFile(
+            f"{folder} holds the runs of a fault sweep, but not its verdicts. Repeat the fault "
+            "sweep with the same output folder, which reuses the runs, or read its report."
+        )
+    return _rebuilt(folder) if results is None else results
 
 
 def _plain(value: Any) -> Any:

@@ -1,22 +1,37 @@
-"""The heat map of a fault sweep, with a row per target and a column per fault."""
+"""The charts of a fault sweep: a heat map of its cells, or the faults of one schedule."""
 
 from __future__ import annotations
 
+import math
+from itertools import cycle
 from typing import TYPE_CHECKING, Final
 
+import polars as pl
+
 from foundation_lab.charts.drawing.canvas import empty_chart
-from foundation_lab.charts.palette import GREEN, ORANGE, PURPLE, RED, translucent
+from foundation_lab.charts.palette import GREEN, ORANGE, PURPLE, RED, SERIES_COLOURS, translucent
 from foundation_lab.charts.shapes.heat_map import Cell, heat_table
+from foundation_lab.charts.shapes.lanes import lanes
+from foundation_lab.charts.shapes.time import time_of
 from foundation_lab.experiments.fault_sweep import wording
+from foundation_lab.experiments.fault_sweep.cells import own_length, place_of
 from foundation_lab.experiments.fault_sweep.search import DEFECT, DOWN, TOLERATED, VERDICTS
 from foundation_lab.prose import plain
+from foundation_lab.units.values import Formatter
 
 if TYPE_CHECKING:
+    from collections.abc import Sequence
+
     from foundation_lab.charts.drawing.chart import Chart
+    from foundation_lab.experiments.fault_sweep.cells import Timing
     from foundation_lab.experiments.fault_sweep.result import FaultSweep
     from foundation_lab.experiments.fault_sweep.search import Finding
+    from foundation_lab.faults import Fault
 
 _TITLE: Final = "Shortest fault that breaks the model"
+
+_OF_SCHEDULE: Final = "Faults that break the rule"
+_SPANS: Final = {"name": pl.String, "state": pl.String, "start": pl.Float64, "duration": pl.Float64}
 
 _COLOURS: Final = (
     translucent(GREEN, 0.2),
@@ -41,6 +56,25 @@ def heat_map(found: FaultSweep) -> Chart:
     return heat_table(
         _TITLE, cells, _COLOURS, finding=found.headline.removesuffix("."), notes=notes
     )
+
+
+def timeline(
+    faults: Sequence[Fault], timing: Timing, finding: str, broken_at: float = math.inf
+) -> Chart:
+    """Return the chart of `FaultSchedules.plot`, with a lane for each place that is struck."""
+    if not faults:
+        return empty_chart(_OF_SCHEDULE, finding)
+    rows = [
+        (place_of(each), wording.fault_text(each), each.start, own_length(each)) for each in faults
+    ]
+    spans = pl.DataFrame(rows, _SPANS, orient="row")
+    spans = spans.with_columns(pl.col("duration").fill_null(timing.until - pl.col("start")))
+    end = max(start + duration for start, duration in spans.select("start", "duration").rows())
+    if math.isfinite(broken_at):
+        end = max(end, broken_at)
+    colours = dict(zip(spans["state"].unique(maintain_order=True), cycle(SERIES_COLOURS)))
+    time = time_of(Formatter(), [timing.since, end])
+    return lanes(_OF_SCHEDULE, time, spans, colours, finding=plain(finding), incidents=False)
 
 
 def _tooltip(finding: Finding) -> str:

@@ -20,9 +20,10 @@ def answers(found):
 def gate_of(found, row=0, **names):
     """Return the verdicts of a row's test, in which `names` stand for the model."""
     imports, _, call = found.frame["test"][row].partition("assert ")
-    exec(imports, names)
+    scope = {}
+    exec(imports, scope)
     call = call.removesuffix(")").rstrip(",\n")
-    return eval(f"{call}, workers=0, progress=False)", names)
+    return eval(f"{call}, workers=0, progress=False)", scope | names)
 
 
 def kiosk(seed=1, *, timeout=None, service_time=0.01, objectives=None, until_time=None):

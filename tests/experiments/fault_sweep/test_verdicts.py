@@ -52,8 +52,16 @@ def test_bisection_finds_the_first_duration_that_breaks(longest):
 def test_limit_missed_has_a_test_with_the_limit_of_its_stream():
     found = swept(kiosk, CRASH, durations=[2], **ERRORS)
     assert found.frame["test"].item() == (
-        "assert lab.gate(kiosk, inject=[Crash(service='db', start=10, duration=2)], until=60, "
-        "faults=False, seeds=1, at_most={'web.error_rate': 0.02})"
+        "from foundation_lab import Crash, lab\n"
+        "from tests.experiments.fault_sweep.models import kiosk\n\n"
+        "assert lab.gate(\n"
+        "    kiosk,\n"
+        "    inject=[Crash(service='db', start=10, duration=2)],\n"
+        "    until=60,\n"
+        "    faults=False,\n"
+        "    seeds=1,\n"
+        "    at_most={'web.error_rate': 0.02},\n"
+        ")"
     )
     assert not gate_of(found, kiosk=kiosk)
     assert found.recording(0).objective_table()["verdict"].to_list() == ["missed"]

@@ -13,9 +13,8 @@ from foundation_lab.documents.card import Card
 from foundation_lab.documents.frames import with_units
 from foundation_lab.documents.result import Result
 from foundation_lab.documents.table import Column, Table
-from foundation_lab.experiments.fault_sweep.cells import own_length, place_of
 from foundation_lab.experiments.fault_sweep.result import row_of, with_test
-from foundation_lab.experiments.fault_sweep.wording import PARTIAL, fault_text
+from foundation_lab.experiments.fault_sweep.wording import PARTIAL
 from foundation_lab.experiments.metrics import Limit
 from foundation_lab.prose import Note, code, sentence
 from foundation_lab.recording.schema import COUNTEREXAMPLE
@@ -181,9 +180,15 @@ class FaultSchedules(Result):
 
     def _chart(self, row: int = 0) -> Chart:
         """Return the faults of a row over time, in a lane for each target."""
-        from foundation_lab.charts.drawing.canvas import empty_chart  # noqa: PLC0415  (slow)
+        from foundation_lab.experiments.fault_sweep.plot import timeline  # noqa: PLC0415  (slow)
 
-        return empty_chart("Faults that break the rule", self.headline)
+        if not self._rows:
+            return timeline([], self._call.timing, self.headline)
+        found = row_of(self._rows, row)
+        finding = f"{code(found.name)} breaks with seed {found.hit.probe.seed}"
+        if math.isfinite(found.hit.time):
+            finding += f" at {duration_text(found.hit.time)}"
+        return timeline(self.schedule(row), self._call.timing, finding, found.hit.time)
 
 
 def rows_of(search: ScheduleSearch, call: GateCall, text_of: Callable[[Limit], str]) -> list[Row]:
