@@ -108,7 +108,7 @@ def fault_sweep(
     Tries each standard fault on each component, and writes a report with a heat map. Exits with
     code 0 whatever it finds; to fail a CI job, use the test that it prints.
 
-    With --schedules, tries random sequences of faults, and exits with code 1 if one breaks the model.
+    With --schedules, tries random sequences of faults, and exits with code 1 if one breaks a rule.
     """
     from foundation_lab import lab
 

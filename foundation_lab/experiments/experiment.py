@@ -286,7 +286,7 @@ class Experiment:
     def run_unsaved(
         self, like: Runs, calls: Iterable[tuple[Callable[[int], Outcome], int]]
     ) -> Iterator[Outcome]:
-        """Yield the results of functions with their seeds, in order. They are not among the results.
+        """Yield the results of functions with their seeds, in order, and keep none of them.
 
         The functions may use the user's code of the setting `like`.
         """

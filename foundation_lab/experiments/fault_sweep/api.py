@@ -81,7 +81,7 @@ def fault_sweep(
     recovers by then.
 
     With `schedules`, try random sequences of faults instead, and shrink each one that violates an
-    invariant, raises an exception or leaves a limit missed for good. Other lost work does not count.
+    invariant, raises an exception or leaves a limit missed for good. No other lost work counts.
 
     Args:
         model: A scenario, a recording, or a model function that returns its simulation without

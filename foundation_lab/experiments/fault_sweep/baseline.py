@@ -52,7 +52,7 @@ def calibrated(
         _require_pass(seed, trial, [*added, *(gap.limit for gap in trial.gaps)])
 
     unmet = [limit for limit in added if any(limit in each.missed for each in trials.values())]
-    cautions = [
+    cautions: list[str] = [
         Note(
             f"{code(limit.metric)} is not checked, because it misses the general objective even "
             "without a fault",

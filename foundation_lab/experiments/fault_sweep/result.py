@@ -79,7 +79,7 @@ class FaultSweep(Result):
           duration does, and 0 for a fault without a duration.
         - `missed`, `failed_seeds`: the metrics or the defect behind the verdict, and how many seeds
           have it, at the shortest duration with that verdict.
-        - `test`: an assertion with `lab.gate`, with its imports, that fails until the model is fixed.
+        - `test`: imports and an assertion with `lab.gate`, which fails until the model is fixed.
         """
         rows = [
             (

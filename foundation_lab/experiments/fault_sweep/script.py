@@ -9,12 +9,15 @@ import inspect
 import math
 import sys
 from collections import defaultdict
-from datetime import timedelta
+from datetime import date, timedelta
+from enum import Enum
+from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import msgspec
 
 import foundation_lab
+from foundation_lab.distributions.from_scipy import is_scipy
 from foundation_lab.experiments.arguments import scalar, secrets_in
 from foundation_lab.faults import Fault
 from foundation_lab.faults.as_code import arguments_of, as_code
@@ -55,7 +58,7 @@ class Script:
     """Collects the imports of the code that it writes."""
 
     def __init__(self) -> None:
-        self._imports: dict[str, set[str]] = defaultdict(set, {_PACKAGE: {"lab"}})
+        self._imports: dict[str | None, set[str]] = defaultdict(set, {_PACKAGE: {"lab"}})
 
     def asserting_gate(self, model: object, arguments: Mapping[str, Any]) -> str:
         """Return the imports and the assertion. A long one has a line for each fault."""
@@ -67,36 +70,54 @@ class Script:
                 faults = "".join(f"        {self.code(each)},\n" for each in arguments["inject"])
                 parts[1] = f"inject=[\n{faults}    ]"
             call = "assert lab.gate(\n" + "".join(f"    {part},\n" for part in parts) + ")"
+        given = sorted(self._imports.pop(None, ()))
         imports = [
             f"from {module} import {', '.join(sorted(names))}"
-            for module, names in sorted(self._imports.items())
+            for module, names in sorted(self._imports.items(), key=str)
         ]
+        if given:
+            imports.append(f"# Define {', '.join(given)} as for the fault sweep.")
         return "\n".join([*imports, "", call])
 
     def code(self, value: Any) -> str:
         """Return an expression for a value, or raise `NoCode`."""
         value = scalar(value)
-        kind = type(value)
         if isinstance(value, Name):
-            if value.module is not None:
-                self._imports[value.module].add(value.name)
+            self._imports[value.module].add(value.name)
             return value.name
-        if kind is float and not math.isfinite(value):
+        if type(value) is float and not math.isfinite(value):
             return f"float('{value}')"
-        if value is None or kind in {bool, int, float, str, bytes}:
+        if value is None or type(value) in {bool, int, float, str, bytes, range}:
             return repr(value)
-        if kind is dict:
-            items = (f"{self.code(key)}: {self.code(each)}" for key, each in value.items())
-            return f"{{{', '.join(items)}}}"
-        if kind is list:
-            return f"[{', '.join(map(self.code, value))}]"
-        if kind is tuple:
-            return f"({', '.join(map(self.code, value))}{',' * (len(value) == 1)})"
-        if kind is timedelta:
-            self._imports["datetime"].add("timedelta")
-            return repr(value).removeprefix("datetime.")
+        if type(value) in {dict, list, tuple, set, frozenset}:
+            return self._collection(value)
         if isinstance(value, msgspec.Struct):
             return self._struct(value)
+        return self._object(value)
+
+    def _collection(self, value: Any) -> str:
+        if isinstance(value, dict):
+            items = (f"{self.code(key)}: {self.code(each)}" for key, each in value.items())
+            return f"{{{', '.join(items)}}}"
+        texts = [self.code(each) for each in value]
+        if isinstance(value, list):
+            return f"[{', '.join(texts)}]"
+        if isinstance(value, tuple):
+            return f"({', '.join(texts)}{',' * (len(value) == 1)})"
+        return f"{type(value).__name__}([{', '.join(sorted(texts))}])"
+
+    def _object(self, value: Any) -> str:
+        if type(value) in {timedelta, date}:
+            self._imports["datetime"].add(type(value).__name__)
+            return repr(value).removeprefix("datetime.")
+        if isinstance(value, Path):
+            return f"{self.code(Name('Path', 'pathlib'))}({value.as_posix()!r})"
+        if isinstance(value, Enum):
+            return f"{self.code(Name.of(type(value)))}({self.code(value.value)})"
+        if is_scipy(value) and _is_in_scipy(value):
+            given = [*map(self.code, value.args)]
+            given += [f"{name}={self.code(each)}" for name, each in value.kwds.items()]
+            return f"{self.code(Name('stats', 'scipy'))}.{value.dist.name}({', '.join(given)})"
         if (name := Name.of(value)) and name.module:
             return self.code(name)
         raise NoCode
@@ -120,11 +141,17 @@ class Script:
         if name == "groups" and isinstance(value, tuple):
             return self.code([list(group) for group in value])
         if name not in SCHEDULE and secrets_in(name, value):
-            return name
+            return self.code(Name(name))
         try:
             return self.code(value)
         except NoCode:
-            return name
+            return self.code(Name(name))
+
+
+def _is_in_scipy(value: Any) -> bool:
+    """Return whether a distribution is one of SciPy's named families, with frozen parameters."""
+    family = getattr(value, "dist", None)
+    return type(getattr(sys.modules["scipy.stats"], getattr(family, "name", ""), 0)) is type(family)
 
 
 def _public_maker(value: msgspec.Struct, fields: Mapping[str, object]) -> object:

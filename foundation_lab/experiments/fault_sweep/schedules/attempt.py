@@ -9,7 +9,7 @@ from collections import Counter
 from contextlib import suppress
 from dataclasses import dataclass
 from random import Random
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from msgspec.structs import replace
 
@@ -41,20 +41,26 @@ class Attempt(Outcome, omit_defaults=True):
     sent: dict[str, int] = {}  # noqa: RUF012  (msgspec copies it)
 
 
+class Plan(NamedTuple):
+    """What decides a run: its habits, the `key` of its random faults, and the model's seed."""
+
+    habits: Sequence[Habit]
+    key: str
+    seed: int
+
+
 def replayed(models: Models, faults: tuple[Fault, ...], seed: int) -> Outcome:
     """Run a model with some faults, as `inject=` does."""
     model = models.of(Probe(faults, seed), ())
     return _judged(models, lambda: model.run(seed), faults, Counter())
 
 
-def drawn(
-    models: Models, dice: Dice, habits: Sequence[Habit], key: str, until: float | None, seed: int
-) -> Outcome:
-    """Run a model with the faults of some habits, which depend on `key` and on its messages.
+def drawn(models: Models, dice: Dice, plan: Plan, until: float | None, seed: int) -> Outcome:
+    """Run a model with the faults of a plan, some of which depend on its messages.
 
     A model function runs only `until` a time, if there is one.
     """
-    model, striker = models.usual, _Striker(dice, habits, Random(key))  # noqa: S311  (no secret)
+    model, striker = models.usual, _Striker(dice, plan.habits, Random(plan.key))  # noqa: S311
 
     def run() -> Any:
         if not isinstance(model, FunctionModel):

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, Literal, NamedTuple, TypeAlias
 
+from foundation_lab.agents import Network
 from foundation_lab.experiments.fault_sweep.cells import NOTHING_TO_STRIKE, STANDARD, targets_of
 from foundation_lab.faults import Crash, Duplication, Latency, Partition, SlowDown
 from foundation_lab.faults.injection import groups_of
@@ -50,7 +51,7 @@ def menu_of(
     sim: Simulation, faults: Sequence[Fault] | None, targets: Sequence[str] | None
 ) -> list[Kind]:
     """Return the kinds for the user's `faults`, or else for the standard ones."""
-    networks = [each.addresses for each in sim.components.values() if each.kind == "network"]
+    networks = [each.addresses for each in sim.components.values() if isinstance(each, Network)]
     agents = {name for addresses in networks for name in addresses}
     menu: list[Kind] = []
     for fault in (*STANDARD, Duplication(), _DELAY) if faults is None else faults:

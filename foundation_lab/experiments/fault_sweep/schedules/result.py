@@ -222,8 +222,8 @@ def cautions_on(search: ScheduleSearch, rows: Sequence[Row]) -> Iterator[str]:
             "state what must hold with `testing.monitor`",
         )
     if search.slow:
-        limit, count = search.slow.most_common(1)[0]
+        limit, times = search.slow.most_common(1)[0]
         yield (
-            f"{count_text(count, 'schedule')} missed the limit on {code(limit.metric)} in the last "
+            f"{count_text(times, 'schedule')} missed the limit on {code(limit.metric)} in the last "
             "quarter of the run, but not in every later quarter of a run of twice the length"
         )

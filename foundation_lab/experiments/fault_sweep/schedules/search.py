@@ -25,7 +25,7 @@ from itertools import count, islice
 from random import Random
 from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias
 
-from foundation_lab.experiments.fault_sweep.schedules.attempt import Attempt, drawn, replayed
+from foundation_lab.experiments.fault_sweep.schedules.attempt import Attempt, Plan, drawn, replayed
 from foundation_lab.experiments.fault_sweep.schedules.habits import Dice, Habit
 from foundation_lab.experiments.fault_sweep.search import Probe
 from foundation_lab.experiments.fault_sweep.trial import misses_beyond
@@ -156,7 +156,7 @@ class ScheduleSearch:
         for number in numbers:
             seed = self._seeds[number]
             rng = Random(f"schedule {number} {seed}")  # noqa: S311  (no secret)
-            plans.append(_Plan(self._dice.habits(rng, sent), f"faults {number} {seed}", seed))
+            plans.append(Plan(self._dice.habits(rng, sent), f"faults {number} {seed}", seed))
         # Limits need further runs, and Ctrl-C should find few schedules half judged.
         size = self._runner.at_once if self.limits else len(plans)
         for first in range(0, len(plans), size):
@@ -178,11 +178,9 @@ class ScheduleSearch:
                     self._note(self._limit_hit(limit, probe))
                 self._count()
 
-    def _drawn(
-        self, plans: Sequence[_Plan], until: float | None
-    ) -> Iterator[tuple[_Plan, Outcome]]:
+    def _drawn(self, plans: Sequence[Plan], until: float | None) -> Iterator[tuple[Plan, Outcome]]:
         run = partial(drawn, self._runner.models, self._dice)
-        calls = [(partial(run, plan.habits, plan.key, until), plan.seed) for plan in plans]
+        calls = [(partial(run, plan, until), plan.seed) for plan in plans]
         return zip(plans, self._runner.unmeasured(calls), strict=True)
 
     def _missed(self, probes: Sequence[Probe]) -> list[dict[Limit, bool]]:
@@ -266,7 +264,7 @@ class ScheduleSearch:
             if _weight(best) <= _LIGHT:
                 break
             plans = [
-                _Plan(hit.habits, f"lighter {number}", self._seeds[number % len(self._seeds)])
+                Plan(hit.habits, f"lighter {number}", self._seeds[number % len(self._seeds)])
                 for number in islice(numbers, size)
             ]
             until = best.time if self._dice.timing.since < best.time < math.inf else None
@@ -306,15 +304,7 @@ class ScheduleSearch:
         return again.time
 
 
-class _Plan(NamedTuple):
-    """What decides a run: its habits, the `key` of its random faults, and the model's seed."""
-
-    habits: Sequence[Habit]
-    key: str
-    seed: int
-
-
-def _hits_in(attempt: Attempt, plan: _Plan) -> Iterator[Hit]:
+def _hits_in(attempt: Attempt, plan: Plan) -> Iterator[Hit]:
     probe = Probe(attempt.schedule, plan.seed)
     for rule, defect in {each.rule: each for each in reversed(attempt.defects)}.items():
         time = math.inf if defect.time is None else defect.time
