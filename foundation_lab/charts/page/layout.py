@@ -19,7 +19,7 @@ from foundation_lab.charts.drawing.scales import Tick
 from foundation_lab.charts.drawing.texts import some_names, text_height, text_width
 from foundation_lab.charts.page.rulers import Ruler
 from foundation_lab.charts.page.tooltips import WIDTH, Lists, packed, tracks_of
-from foundation_lab.charts.palette import ALERT_COLOUR, RED, RESOLVED_COLOUR
+from foundation_lab.charts.palette import ALERT_COLOUR, GRID, RED, RESOLVED_COLOUR
 from foundation_lab.charts.svg import elements
 from foundation_lab.charts.svg.coordinates import plots_of
 from foundation_lab.charts.svg.elements import PICTURE_WIDTH, safe
@@ -222,7 +222,9 @@ def _row(row: Sequence[_Cell], rows: Sequence[Sequence[_Cell]], periods: Sequenc
 def _cell(cell: _Cell, columns: int, periods: Sequence[_Period]) -> str:
     panel, heading = cell.panel, _heading(cell.panel)
     frame = Frame(cell.plot, cell.width or PICTURE_WIDTH / columns, cell.height)
-    marks = frame.grid((), cell.ticks) + frame.content(cell.guides)
+    # Upright lines are drawn only if they have their own colour, as a diagram's lifelines do.
+    upright = [] if panel.x.grid in {None, GRID} else cell.plot.x.ticks(len(panel.x.ticks))
+    marks = frame.grid(upright, cell.ticks) + frame.content(cell.guides)
     remarks = frame.remarks(cell.guides)
     size, box = f"height:{cell.height}px", ""
     if cell.width:

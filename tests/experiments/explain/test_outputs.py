@@ -1,6 +1,7 @@
 """The diagram and the reports show the violation, and no secret."""
 
 import html
+import re
 import zipfile
 
 import pytest
@@ -44,6 +45,12 @@ def test_the_report_of_a_run_has_the_explanation(suffix, tmp_path):
     assert "How the rule was violated" in text
     assert "which needs 2 of 3 faults" in text
     assert "ram.paid.3 lost" in text
+
+
+def test_the_diagram_of_a_page_has_a_lifeline_for_each_agent(tmp_path):
+    page = lab.explain(charged_twice()).report(tmp_path / "story.html").read_text("utf-8")
+    (grid,) = re.findall(r'<g class="grid">.*?</g>', page)
+    assert grid.count(" 0V") == 2
 
 
 def test_the_report_of_a_healthy_run_has_none(tmp_path):
