@@ -149,10 +149,11 @@ def explanation_of(
         doubts.append(f"only the last {_MOST_EVENTS:,} events were searched for causes")
     if not problem.has_steps:
         doubts.append("the run does not record when the task died, so its steps are not shown")
+    rules = dict.fromkeys(each.rule for each in problems_in(run.facts))
     return Explanation(
         run.facts,
         problem,
-        _others=[*{each.rule: 0 for each in problems_in(run.facts) if each.rule != problem.rule}],
+        _others=[each for each in rules if each != problem.rule],
         _lines=lines(leading_to(problem, turns, faults, ROWS)),
         _all_lines=partial(lines, turns),
         _needed=found.needed,

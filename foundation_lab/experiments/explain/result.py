@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from functools import cached_property
 from typing import TYPE_CHECKING, Final
 
@@ -40,6 +40,11 @@ _COLUMNS: Final = {
     "sent": pl.Float64,
 }
 
+_SCOPE: Final = (
+    "monitors give their verdicts at the end of `lab.run`",
+    "for slow or failed work, use `lab.impact`",
+)
+
 
 @dataclass(frozen=True, eq=False, repr=False)
 class Explanation(Result):
@@ -55,7 +60,7 @@ class Explanation(Result):
     _all_lines: Callable[[], Sequence[Line]] = tuple
     _needed: Shrunk | None = None
     _fault_count: int = 0
-    _doubts: Sequence[str] = field(default=())
+    _doubts: Sequence[str] = ()
 
     @property
     def rule(self) -> str | None:
@@ -98,26 +103,26 @@ class Explanation(Result):
     def _card(self) -> Card:
         footer = [f"seed {self._facts.seed}"]
         if self._problem is None:
-            return Card(self._all_is_well(), footer=footer, cautions=self._doubts)
+            return Card(f"{self._what_happened}.", footer=[*footer, *_SCOPE])
         times = [line.time for line in self._lines]
         columns = [
             Column("time", times, "s", is_displayed=False),
             Column("at", [_moment(time) for time in times], TEXT, label="time"),
             *(Column(name, self.frame[name], TEXT) for name in ("agent", "event", "detail")),
         ]
-        others = [f"the run also broke {joined([*map(code, self._others)])}"] * bool(self._others)
-        return Card(
-            f"{self._what_happened}{self._blame}.",
-            Table(columns),
-            footer=[*footer, "only the nearest causes are shown", *others],
-            cautions=self._doubts,
-        )
+        footer.append("only the nearest causes are shown")
+        if self._others:
+            footer.append(f"the run also broke {joined([*map(code, self._others)])}")
+        headline = f"{self._what_happened}{self._blame}."
+        return Card(headline, Table(columns), footer=footer, cautions=self._doubts)
 
     @property
     def _what_happened(self) -> str:
         problem = self._problem
+        if problem is None and not self._facts._rules:
+            return "There is nothing to explain: the recording has no verdict of a monitor"
         if problem is None:
-            return self._all_is_well()
+            return "There is nothing to explain: no monitor reported a violation"
         if problem.kind == "exception":
             return f"The model raised {code(problem.rule)} at {_moment(problem.time)}"
         if problem.text.startswith("The rule '"):
@@ -137,11 +142,6 @@ class Explanation(Result):
         bound = "" if self._needed.is_minimal else "at most "
         return f", which needs {bound}{count:,} of {count_text(total, 'fault')}"
 
-    def _all_is_well(self) -> str:
-        if not self._facts._rules:
-            return "There is nothing to explain: the run raised no exception, and checked no rule."
-        return "There is nothing to explain: the run violated no rule."
-
     def _diagram(self) -> Diagram:
         note = self._blame.removeprefix(", which ").removeprefix(", and ")
         return diagram_of(self._lines, plain(self._what_happened), note)
@@ -153,8 +153,10 @@ class Explanation(Result):
 
     def _blocks(self) -> Sequence[Block]:
         headline, *others = self._card.blocks()
-        faults = "\n".join(printable(as_code(fault)) for fault in self.faults or ())
-        return [headline, *([Listing(faults)] if faults else []), *others]
+        if not self.faults:
+            return [headline, *others]
+        faults = "\n".join(printable(as_code(fault)) for fault in self.faults)
+        return [headline, Listing(faults), *others]
 
     def _with_diagram(self) -> list[Block]:
         """Return the blocks for a page, which shows the diagram and folds the table."""

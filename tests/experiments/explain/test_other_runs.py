@@ -35,13 +35,19 @@ def assert_is_only_recorded(explanation, reason):
 def test_a_run_without_a_violation_has_nothing_to_explain():
     explanation = lab.explain(quiet_run(payments, LOST_REPLY, CRASH, overrides={"store": "disk"}))
 
-    assert explanation.headline == "There is nothing to explain: the run violated no rule."
+    assert explanation.headline == "There is nothing to explain: no monitor reported a violation."
     assert (explanation.rule, explanation.faults, explanation.frame.height) == (None, [], 0)
     assert explanation.plot() is not None
 
 
-def test_a_run_without_a_monitor_is_not_said_to_keep_its_rules():
-    assert "checked no rule" in lab.explain(lab.run("first_run", until=1)).headline
+def test_a_recording_without_verdicts_is_not_said_to_keep_its_rules():
+    sim = lab.build(payments, inject=[LOST_REPLY, CRASH])
+    sim.run(until=6)
+
+    explanation = lab.explain(sim.recording)
+
+    assert "no verdict of a monitor" in explanation.headline
+    assert "at the end of `lab.run`" in str(explanation)
 
 
 def test_a_saved_run_is_replayed_with_its_model(tmp_path):
