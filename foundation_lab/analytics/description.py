@@ -1,8 +1,7 @@
-"""Shows a struct of figures, such as those of a service, as a row of a table or as a sentence."""
+"""Shows a struct of figures, such as those of a service, as a row of a table."""
 
 from __future__ import annotations
 
-import re
 from collections.abc import Mapping, Sequence
 from functools import cache
 from types import NoneType
@@ -36,30 +35,24 @@ Share = Annotated[float, SHARE]
 Rate = Annotated[float, PER_SECOND]
 
 _UNITS: Final[dict[Any, str]] = {int: COUNT, float: NUMBER}
-_FIELD: Final = re.compile(r"\{([\w.]+)(:times)?\}")
 
 
 class Description(NamedTuple):
     """How reports show one type of entry.
 
-    Columns and sentences name the fields of the entry; `wait.mean` is a field of a field. The types
-    of the fields determine how values are formatted.
+    Columns name the fields of the entry; `wait.mean` is a field of a field. The types of the
+    fields determine how values are formatted.
 
     Attributes:
         title: The heading of the table.
         columns: The columns, separated by commas. A heading that differs from the field precedes
             it: ``downtime = down_seconds``.
-        sentence: The figures, separated by commas, with fields in braces. Figures in brackets are
-            omitted if their first field is 0. ``{opened:times}`` is "once" or "3 times".
-        state: The state of a service, unless that is just up or down; fields likewise.
         kind: The kind of service.
         note: An explanation below the heading of the table.
     """
 
     title: str
     columns: str
-    sentence: str = ""
-    state: str = ""
     kind: str = ""
     note: str = ""
 
@@ -87,27 +80,6 @@ def empty_columns(table: Table) -> set[str]:
     }
 
 
-def figures(entry: Any, sentence: str) -> list[str]:
-    """Return the figures of `Description.sentence` for an entry.
-
-    >>> from foundation_lab.analytics.run_tables.services.limits import Limiter
-    >>> figures(Limiter("edge", 7, 0, 0.0), "{allowed} allowed, [{denied} denied], {denied_share}")
-    ['7 allowed', '0 %']
-    """
-    found = []
-    for figure in filter(None, sentence.split(", ")):
-        fields = [_value(entry, path) for path, _ in _FIELD.findall(figure)]
-        if figure.startswith("[") and not fields[0]:
-            continue
-        found.append(_FIELD.sub(lambda field: _text(entry, *field.groups()), figure.strip("[]")))
-    return found
-
-
-def times(count: int) -> str:
-    """Return "once" or the number of times."""
-    return "once" if count == 1 else f"{count:,} times"
-
-
 def shares_text(shares: Mapping[str, float], most: int = 8) -> str | None:
     """Return shares by name as text, at most the `most` largest.
 
@@ -118,11 +90,6 @@ def shares_text(shares: Mapping[str, float], most: int = 8) -> str | None:
     shown = [f"{name}: {share_text(share)}" for name, share in largest]
     left = [f"{len(shares) - most} more"] if len(shares) > most else []
     return ", ".join([*shown, *left]) or None
-
-
-def _text(entry: Any, path: str, form: str | None) -> str:
-    value = _value(entry, path)
-    return times(value) if form else Formatter().value(value, _unit(entry.__class__, path))
 
 
 def _value(entry: Any, path: str) -> Any:

@@ -3,8 +3,10 @@ from typing import Any
 
 import pytest
 
-from foundation_lab.cli.printing.run_tables import tables_of_recording
 from foundation_lab.documents import text as as_text
+from foundation_lab.reporting.findings.evidence import Evidence
+from foundation_lab.reporting.run_report.request import Medium, Request
+from foundation_lab.reporting.run_report.tables import in_terminal
 from foundation_lab.scenario.build import build
 from foundation_lab.scenario.model import Scenario
 from foundation_lab.services import Backend, CircuitBreaker, Retry
@@ -13,9 +15,8 @@ from tests.verdicts.case import command
 
 
 def text_of(sim: Simulation) -> str:
-    """Return the table of services, without wrapping its rows."""
-    sections = tables_of_recording(sim.recording)
-    return as_text.render([section for section in sections if section.title == "Services"])
+    """Return the tables of a run as a terminal shows them."""
+    return as_text.render(list(in_terminal(Request(Evidence(sim.recording), Medium.TERMINAL))), 100)
 
 
 def line_of(text: str, service: str) -> str:
@@ -53,7 +54,7 @@ def test_circuit_breaker_is_shown_in_its_final_state() -> None:
     breaker.trip()
     sim.run()
     assert breaker.status == "half_open"
-    assert "half_open" in line_of(text_of(sim), "payments")
+    assert "half-open" in line_of(text_of(sim).partition("Circuit breakers")[2], "payments")
 
 
 @pytest.fixture(scope="module")
@@ -102,25 +103,25 @@ def busy() -> str:
 
 
 @pytest.mark.parametrize(
-    ("service", "words"),
+    ("title", "service", "headings"),
     [
-        ("alpha", ["down", "served", "shed"]),
-        ("loop", ["event_loop", "served", "lag p99", "busy on average"]),
-        ("front", ["picked", "ejected 0 times", "alpha: ", "loop: "]),
-        ("shedder", ["admitted", "rejected", "expired"]),
-        ("learner", ["limit ", "permitted", "on average"]),
-        ("jobs", ["depth ", "published", "acknowledged", "dropped"]),
-        ("hedge", ["calls", "hedged (", "won by a hedge", "attempts cancelled"]),
-        ("limit", ["calls", "timed out (", "of them kept running", "without timeouts"]),
-        ("narrow", ["admitted", "rejected (", "at most 2 in use", "wait mean", "longest"]),
-        ("instead", ["calls", "answered by the fallback ("]),
-        ("front_cache", ["hits", "misses", "hit ratio", "evicted"]),
-        ("scaler", ["desired", "replicas", "up "]),
-        ("keeper", ["1 exits", "0 restarts", "gave up once"]),
+        ("Backends", "alpha", ["served", "utilisation"]),
+        ("Event loops", "loop", ["served", "mean busy"]),
+        ("Load balancers", "front", ["picked", "hosts"]),
+        ("Load shedding", "shedder", ["admitted", "rejected"]),
+        ("Adaptive limits", "learner", ["permitted", "mean", "last"]),
+        ("Message queues", "jobs", ["depth", "published", "acknowledged", "dropped"]),
+        ("Hedges", "hedge", ["calls", "hedged share", "won by hedge"]),
+        ("Timeouts", "limit", ["calls", "timed out share", "orphaned calls"]),
+        ("Bulkheads", "narrow", ["admitted", "rejected share", "peak in use"]),
+        ("Fallbacks", "instead", ["calls", "used share"]),
+        ("Caches", "front_cache", ["hits", "misses", "hit ratio", "evicted"]),
+        ("Autoscalers", "scaler", ["min replicas", "max replicas", "last"]),
+        ("Supervisors", "keeper", ["exits", "gave up"]),
     ],
 )
-def test_services_are_shown_with_their_main_events(
-    busy: str, service: str, words: list[str]
-) -> None:
-    line = line_of(busy, service)
-    assert [word for word in words if word not in line] == []
+def test_services_are_shown_with_their_main_figures(busy, title, service, headings) -> None:
+    table = busy.partition(f"\n\n{title}\n")[2].partition("\n\n")[0]
+    assert line_of(table, service)
+    assert [each for each in headings if each not in table.splitlines()[0]] == []
+    assert max(map(len, table.splitlines())) <= 100

@@ -8,17 +8,18 @@ from __future__ import annotations
 
 import math
 from collections import Counter
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING, ClassVar, NamedTuple
 
 import msgspec
 import polars as pl
 
+from foundation_lab.analytics.description import Description
 from foundation_lab.analytics.objectives.verdicts import Verdict, objectives_of_totals
 from foundation_lab.analytics.run_tables.failures import ERROR_FIELDS
 from foundation_lab.analytics.run_tables.incidents import of_kind
 from foundation_lab.analytics.run_tables.timings import WITH_OWN_TABLES
 from foundation_lab.analytics.streams.account import TOTAL, Client, client_of, idle
-from foundation_lab.analytics.streams.latency import Latency, latency_of
+from foundation_lab.analytics.streams.latency import Latency, latency_of, percentile_columns
 from foundation_lab.measures.measure import measure
 from foundation_lab.measures.study import Study
 from foundation_lab.recording.work import from_aggregates
@@ -46,15 +47,28 @@ class CountedService(msgspec.Struct, frozen=True):
             the same name, each has the events of its own kind and those that belong to no kind.
     """
 
+    about: ClassVar = Description("Services", "service = name, kind, status, restarts, activity")
+
     name: str
     kind: str
     status: str
     restarts: int
     events: dict[str, int]
 
+    @property
+    def activity(self) -> str:
+        """Its events in words, such as ``754 served, 3 rejected``."""
+        words = (event.rpartition(".")[2].replace("_", " ") for event in self.events)
+        return ", ".join(map("{:,} {}".format, self.events.values(), words))
+
 
 class CountedDuration(msgspec.Struct, frozen=True):
     """A field in seconds of one event of one service, such as `wait`."""
+
+    about: ClassVar = Description(
+        "Durations",
+        f"service, event, measured = field, count = latency.count, {percentile_columns('latency')}",
+    )
 
     service: str
     event: str
@@ -64,6 +78,8 @@ class CountedDuration(msgspec.Struct, frozen=True):
 
 class CountedError(msgspec.Struct, frozen=True):
     """The number of occurrences of an error in one event of one emitter."""
+
+    about: ClassVar = Description("Errors", "error, service, event, count")
 
     event: str
     service: str | None

@@ -6,16 +6,14 @@ import math
 import shutil
 from typing import TYPE_CHECKING, Final, Literal
 
-from rich import box
-from rich.table import Table
 from rich.text import Text
 
+from foundation_lab.analytics.description import Description, tabulate
 from foundation_lab.analytics.objectives.judge import TOO_LONG, stood_still
-from foundation_lab.analytics.objectives.run_verdicts import (
-    table_of,
-)
-from foundation_lab.analytics.run_tables.aggregates import horizon_of, requests_of, verdicts_of
-from foundation_lab.cli.printing.run_tables import tables_of_aggregates, tables_of_recording
+from foundation_lab.analytics.objectives.run_verdicts import table_of
+from foundation_lab.analytics.run_tables import aggregates as counted
+from foundation_lab.analytics.streams.account import SUCCESSES_ONLY, Client
+from foundation_lab.analytics.streams.latency import metric_columns, percentile_columns
 from foundation_lab.documents import text
 from foundation_lab.documents.blocks import Section
 from foundation_lab.documents.card import Card
@@ -24,16 +22,17 @@ from foundation_lab.prose import sentence, wrapped
 from foundation_lab.recording.time_units import has_unknown_unit
 from foundation_lab.recording.work.estimates import caution_on, estimates_in
 from foundation_lab.recording.work.kinds import REQUESTS
+from foundation_lab.reporting.run_report.tables import TERMINAL_WIDTH, for_terminal
 from foundation_lab.units.formatting import count_text, length_text
+from foundation_lab.units.values import Formatter
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Sequence
+    from collections.abc import Iterator, Sequence
 
     from foundation_lab.documents.blocks import Block
     from foundation_lab.recording.aggregates.aggregates import Aggregates
     from foundation_lab.recording.recording import Recording
 
-_WIDTH: Final = 100
 
 _TONES: Final = {"good": "bold green", "bad": "bold red", "neutral": "bold"}
 
@@ -41,42 +40,47 @@ _NOT_KEPT: Final = (
     "Only aggregates were kept. For the report, faults, alerts and agents, use --keep events."
 )
 
+_REQUESTS: Final = Description(
+    "Requests",
+    f"client = name, {metric_columns(('count', 'error_rate', 'throughput'))}, "
+    f"{percentile_columns('latency')}, in_flight",
+    note=SUCCESSES_ONLY,
+)
+
 
 def render(recording: Recording, blocks: Sequence[Block]) -> Text:
-    """Return the sections of a run's report that a terminal shows, followed by its tables."""
-    return _page(blocks, recording, recording.horizon, tables_of_recording(recording))
+    """Return the sections of a run's report that a terminal shows."""
+    return _page(blocks, recording, recording.horizon)
 
 
 def render_aggregates(aggregates: Aggregates, cautions: Sequence[str] = ()) -> Text:
     """Return the same for a run that kept only aggregates."""
     blocks = [Section("", _card_of(aggregates, cautions).blocks(), tone="neutral")]
-    if objectives := verdicts_of(aggregates):
+    if objectives := counted.verdicts_of(aggregates):
         verdicts = table_of(objectives)
         tone: Literal["good", "bad"] = "good" if verdicts.all_met else "bad"
         blocks.insert(0, Section("", verdicts.card.blocks(), tone=tone))
-    return _page(blocks, aggregates, horizon_of(aggregates), tables_of_aggregates(aggregates))
+    return _page([*blocks, *_tables_of(aggregates)], aggregates, counted.horizon_of(aggregates))
 
 
-def plain_table(title: str, left: Sequence[str], right: Sequence[str]) -> Table:
-    """Return an empty table with columns that are aligned to the left and to the right."""
-    table = Table(
-        title=Text(title, "bold cyan"),
-        title_justify="left",
-        title_style="bold cyan",
-        box=box.SIMPLE_HEAD,
-        header_style="bold",
-        padding=(0, 1, 0, 0),
-    )
-    for column in left:
-        table.add_column(column, overflow="fold")
-    for column in right:
-        table.add_column(column, justify="right", no_wrap=True)
-    return table
+def _tables_of(aggregates: Aggregates) -> Iterator[Section]:
+    total, clients = counted.requests_of(aggregates)
+    requests = _REQUESTS
+    if total.stuck:
+        stuck = count_text(total.stuck, "stuck request")
+        requests = requests._replace(note=f"{requests.note} The error rate includes {stuck}.")
+    yield Section(requests.title, [for_terminal(tabulate(Client, clients, Formatter(), requests))])
+    for kind, entries in (
+        (counted.CountedService, counted.counted_services(aggregates)),
+        (counted.CountedDuration, counted.counted_durations(aggregates)),
+        (counted.CountedError, counted.counted_errors(aggregates)),
+    ):
+        yield Section(kind.about.title, [for_terminal(tabulate(kind, entries, Formatter()))])
 
 
 def _card_of(aggregates: Aggregates, cautions: Sequence[str]) -> Card:
     """Return what aggregates reveal, the most serious fact first."""
-    requests, clients = requests_of(aggregates)
+    requests, clients = counted.requests_of(aggregates)
     facts = [defect.text for defect in aggregates.facts.defects]
     for client in clients:
         if client.standstill is not None:
@@ -100,12 +104,9 @@ def _styled(block: Block, width: int) -> Text:
 
 
 def _page(
-    blocks: Sequence[Block],
-    run: Recording | Aggregates,
-    horizon: tuple[float, float],
-    tables: Iterable[Section],
+    blocks: Sequence[Block], run: Recording | Aggregates, horizon: tuple[float, float]
 ) -> Text:
-    width = min(shutil.get_terminal_size((_WIDTH, 0)).columns, _WIDTH)
+    width = min(shutil.get_terminal_size((TERMINAL_WIDTH, 0)).columns, TERMINAL_WIDTH)
     page = Text("\n\n").join(filter(None, (_styled(block, width) for block in blocks)))
 
     def add_line(lines: str | None, style: str = "") -> None:
@@ -113,12 +114,10 @@ def _page(
             page.append(f"\n{wrapped(line, width)}", style)
 
     facts, estimate = run.facts, caution_on(estimates_in(run))
+    page.append("\n")
     add_line(facts.error, "red")
     if estimate and wrapped(estimate, math.inf) not in " ".join(page.plain.split()):
         add_line(estimate, "yellow")
-    for table in filter(None, (_styled(section, width) for section in tables)):
-        page.append("\n\n").append(table)
-    page.append("\n")
     seed = f"seed {facts.seed} · " if facts.is_simulated else ""
     length = length_text(horizon[1] - horizon[0], is_simpy_model=has_unknown_unit(run))
     add_line(f"{facts.name} · {seed}{length} · {len(run):,} events · {facts.status}")

@@ -46,6 +46,7 @@ _SECTIONS: Final = (
     Entry(figures.incident_timeline, Medium.PAGE),
     Entry(figures.busiest_resources, Medium.CELL),
     Entry(tables.in_cell, Medium.CELL),
+    Entry(tables.in_terminal, Medium.TERMINAL),
     Entry(verdicts.findings),
     Entry(analyses.with_news),
     Entry(analyses.breakdown),

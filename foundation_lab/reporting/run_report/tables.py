@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
+from foundation_lab.analytics.description import empty_columns
 from foundation_lab.analytics.objectives.run_verdicts import budget_table
 from foundation_lab.analytics.run_tables import catalogue, incidents
 from foundation_lab.analytics.run_tables.services.kinds import SERVICE_KINDS
@@ -14,7 +15,7 @@ from foundation_lab.measures.metrics import KEY_PERCENTILES, LATENCY_COLUMNS, ME
 from foundation_lab.prose import code
 from foundation_lab.reporting.run_report.request import Medium
 from foundation_lab.telemetry.event import event_text
-from foundation_lab.units.values import Formatter
+from foundation_lab.units.values import TEXT, Formatter
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Iterator, Sequence
@@ -48,6 +49,24 @@ _TOTAL: Final = "all"
 """The last row of a table of several clients."""
 
 _OF_ROUTES: Final = {"route", "service", "requests", "error rate", *_PERCENTILES}
+
+TERMINAL_WIDTH: Final = 100
+_TERMINAL_ROWS: Final = 30
+_WRAPPED_TEXT: Final = 12
+"""The characters of a terminal's line that a column of text needs, with the gap before it."""
+
+_OF_MODELS: Final = {"kind", "max queue", "mean hold", "capacity"}
+_IN_TERMINAL: Final[dict[str, Collection[str]]] = {
+    **dict.fromkeys(("model_resources", "model_stores", "model_processes"), _OF_MODELS),
+    "periods": {"to", *(metric.label for metric in METRICS.values() if not metric.is_key)},
+    "alerts": {"value", "pending", "until", "notified", "undelivered", "cause"},
+    "services": {"pid", "events"},
+    **dict.fromkeys(SERVICE_KINDS, ()),
+    "servers": {"workers", "wait mean", "self time"},
+    "protocols": {"results", *_PERCENTILES},
+    "failures": (),
+}
+"""The tables that a terminal shows, each with the columns that it leaves to the report."""
 
 
 def named(names: Sequence[str]) -> Callable[[Request], Iterator[Section]]:
@@ -90,6 +109,36 @@ def in_cell(request: Request) -> Iterator[Block]:
     for name in ["periods", *names] if incidents.faults(run) else names:
         title = f"{catalogue.title_of(run, name)} · {code(catalogue.expression_of(run, name))}"
         yield Section(title, [catalogue.table_named(run, name).head(_FOLDED_ROWS)], is_folded=True)
+
+
+def in_terminal(request: Request) -> Iterator[Section]:
+    """Yield the main tables. Their counts of things that never happened are left out."""
+    for name, hidden in _IN_TERMINAL.items():
+        table = catalogue.table_named(request.run, name)
+        if not len(table) or (name == "periods" and request.evidence.is_simpy_model):
+            continue
+        table = table.without(hidden)
+        if name != "periods":
+            table = replace(table, notes=()).without(empty_columns(table))
+        table = for_terminal(table)
+        if name in SERVICE_KINDS:
+            table = _narrowed(table)
+        yield Section(catalogue.title_of(request.run, name), [table])
+
+
+def for_terminal(table: Table) -> Table:
+    """Return the first rows of a table, with short names for events."""
+    return _with_short_event_names(table).head(_TERMINAL_ROWS)
+
+
+def _narrowed(table: Table) -> Table:
+    """Drop the last figures of a table until it fits a terminal, which can wrap only text."""
+    texts = {column.name for column in table.columns[1:] if column.unit == TEXT}
+    figures = table.without(texts)
+    headings = figures.layout().text().partition("\n")[0]
+    if len(figures.columns) <= 2 or len(headings) + _WRAPPED_TEXT * len(texts) <= TERMINAL_WIDTH:
+        return table
+    return _narrowed(table.without({figures.columns[-1].name}))
 
 
 def _is_in_overview(table: Table, overview: Overview | None) -> bool:

@@ -6,7 +6,6 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from foundation_lab.cli.printing.run_tables import tables_of_recording
 from foundation_lab.errors import BulkheadFull
 from foundation_lab.recording.recording import Recording
 from foundation_lab.reporting import summarise
@@ -196,14 +195,6 @@ def test_saved_recording_gives_the_same_summary(world: Simulation, tmp_path: Pat
     assert summarise(Recording.load(tmp_path / "run")) == summarise(world.recording)
 
 
-def test_each_wrapper_has_a_description_and_a_table(world: Simulation) -> None:
-    shown = {each.title: each.blocks[0] for each in tables_of_recording(world.recording)}
-    texts = {row[0]: row[-1] for row in shown["Services"].layout().rows}
-    assert "2 hedged (66.7 %)" in texts["search"]
-    assert "2 timed out (66.7 %)" in texts["limit"]
-    assert "2 of them kept running" in texts["limit"]
-    assert "2 answered by the fallback (66.7 %)" in texts["prices"]
-    assert "at most 1 in use" in texts["narrow"]
-    assert "hit ratio 33.3 %" in texts["front"]
+def test_each_wrapper_has_a_table(world: Simulation) -> None:
     names = names_of(world.recording)
     assert {"hedges", "timeouts", "fallbacks", "bulkheads", "caches"} <= set(names)

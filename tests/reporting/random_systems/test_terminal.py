@@ -2,7 +2,7 @@
 
 import pytest
 
-from foundation_lab.cli.printing import run_tables, terminal
+from foundation_lab.cli.printing import terminal
 from foundation_lab.reporting.findings.evidence import Evidence
 from foundation_lab.reporting.run_report.request import Medium, Request
 from foundation_lab.reporting.run_report.sections import blocks_of
@@ -17,10 +17,9 @@ def test_terminal_displays_the_periods_of_the_frame(family, number, tmp_path):
     run = Case(number, tmp_path, family).faulty.recording
     if run.periods["start"].n_unique() <= 1:
         pytest.skip("no fault divides this run")
-    sections = {each.title: each for each in run_tables.tables_of_recording(run)}
+    blocks = blocks_of(Request(Evidence(run), Medium.TERMINAL))
+    sections = {each.title: each for each in blocks}
     printed = sections["Streams by period"].blocks[0].layout()
     assert_shows([printed.headings, *printed.rows[:20]], metrics_of_periods(run)[:20])
-    lines = terminal.render(
-        run, blocks_of(Request(Evidence(run), Medium.TERMINAL))
-    ).plain.splitlines()
+    lines = terminal.render(run, blocks).plain.splitlines()
     assert [line for line in lines if len(line) > 100 or line.endswith(" ")] == []

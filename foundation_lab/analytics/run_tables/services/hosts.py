@@ -50,8 +50,6 @@ class Backend(ServiceSummary, frozen=True):
         "Backends",
         "backend = name, served, failed, rejected, abandoned, concurrency, mean_busy, utilisation, "
         "wait.mean, wait.p95, service_time.mean, service_time.p95",
-        "{served} served, {failed} of them failed, {rejected} rejected, {abandoned} abandoned, "
-        "wait p99 {wait.p99}, {mean_busy} busy on average",
         kind="backend",
         note="Busy time includes work on requests that the caller later abandoned.",
     )
@@ -114,8 +112,6 @@ class EventLoop(ServiceSummary, frozen=True):
         "Event loops",
         "event loop = name, served, failed, rejected, abandoned, lagged, mean_busy, lag.mean, "
         "lag.p95, lag.max, cpu.mean, io.mean",
-        "{served} served, {failed} of them failed, {rejected} rejected, lag p99 {lag.p99}, "
-        "{mean_busy} busy on average",
         kind="event_loop",
         note="Abandoned requests record no CPU time, so a loop that has any was busier than shown.",
     )
@@ -151,9 +147,6 @@ class Server(ServiceSummary, frozen=True):
         "server = name, requests, failed, workers, utilisation, time saturated = all_busy, "
         "wait.mean, wait.p99, duration.p99, self time = own_work, waiting, "
         "waiting for = waits_for",
-        "{requests} requests, {failed} failed, utilisation {utilisation}, wait p99 {wait.p99}, "
-        "duration p99 {duration.p99}, [all workers busy for {all_busy}], "
-        "[{waiting} waiting for {waits_for}]",
         kind="server",
         note=(
             "Self time and waiting are fractions of the time when all workers were busy or, if "
@@ -204,7 +197,6 @@ class Balancer(ServiceSummary, frozen=True):
     about: ClassVar = Description(
         "Load balancers",
         "balancer = name, picked, rejected, ejected, panics, hosts = share_by_host",
-        "{picked} picked, {rejected} rejected, ejected {ejected:times}, {largest_shares}",
         kind="load_balancer",
     )
 
@@ -218,11 +210,6 @@ class Balancer(ServiceSummary, frozen=True):
     def share_by_host(self) -> str | None:
         """The shares as text."""
         return shares_text(self.hosts)
-
-    @property
-    def largest_shares(self) -> str:
-        """The largest shares as text."""
-        return shares_text(self.hosts, 5) or "no hosts"
 
 
 class Autoscaler(ServiceSummary, frozen=True):
@@ -243,9 +230,6 @@ class Autoscaler(ServiceSummary, frozen=True):
         "Autoscalers",
         "autoscaler = name, decisions, scaled_up, scaled_down, min replicas = fewest, mean, "
         "max replicas = most, last, metric",
-        "{fewest} to {most} replicas, {mean} on average, up {scaled_up:times}, "
-        "down {scaled_down:times}",
-        state="{last} desired",
         kind="autoscaler",
     )
 
@@ -279,7 +263,6 @@ class Supervisor(ServiceSummary, frozen=True):
     about: ClassVar = Description(
         "Supervisors",
         "supervisor = name, exits, restarts, failed, forced, gave_up",
-        "{exits} exits, {restarts} restarts, [gave up {gave_up:times}]",
         kind="supervisor",
     )
 

@@ -49,8 +49,6 @@ class Bulkhead(ServiceSummary, frozen=True):
         "Bulkheads",
         "bulkhead = name, admitted, rejected, rejected_share, reasons, mean_in_use, peak_in_use, "
         "wait.mean, wait.p95, wait.max",
-        "{admitted} admitted, {rejected} rejected ({rejected_share}), "
-        "at most {peak_in_use} in use, wait mean {wait.mean}, longest {wait.max}",
         kind="bulkhead",
     )
 
@@ -97,9 +95,6 @@ class AdaptiveLimit(ServiceSummary, frozen=True):
         "Adaptive limits",
         "limiter = name, permitted, rejected, changed, lowest, mean, highest, last, wait.mean, "
         "wait.p95",
-        "{permitted} permitted, {rejected} rejected, limit {lowest} to {highest}, "
-        "{mean} on average",
-        state="[limit {last}]",
         kind="adaptive_limiter",
     )
 
@@ -149,7 +144,6 @@ class Shedder(ServiceSummary, frozen=True):
         "Load shedding",
         "shedder = name, admitted, rejected, expired, abandoned, reasons, wait.mean, wait.p95, "
         "wait.max",
-        "{admitted} admitted, {rejected} rejected, {expired} expired, wait p99 {wait.p99}",
         kind="load_shedder",
     )
 
@@ -165,10 +159,7 @@ class Limiter(ServiceSummary, frozen=True):
     """A rate limiter: its allowed and denied requests, and the fraction denied."""
 
     about: ClassVar = Description(
-        "Rate limiters",
-        "limiter = name, allowed, denied, denied_share",
-        "{allowed} allowed, {denied} denied",
-        kind="rate_limiter",
+        "Rate limiters", "limiter = name, allowed, denied, denied_share", kind="rate_limiter"
     )
 
     allowed: int = count(e.rate_limiter.Allowed)
@@ -231,9 +222,6 @@ class Pool(ServiceSummary, frozen=True):
         "Connection pools",
         "pool = name, capacity, acquired, failed, timeouts, active, peak_active, mean_active, "
         "utilisation, waited, peak_waiting, wait.mean, wait.p95, wait.max, held.mean",
-        "{acquired} checkouts, {waited} waited, {timeouts} timed out, wait p99 {wait.p99}, "
-        "used {utilisation}",
-        state="{in_use} in use",
         kind="connection_manager",
     )
 
@@ -249,11 +237,6 @@ class Pool(ServiceSummary, frozen=True):
     peak_waiting: int = other(0)
     wait: Latency = latency(e.connection.ConnectionAcquired)
     held: Latency = latency(e.connection.ConnectionReleased)
-
-    @property
-    def in_use(self) -> str:
-        """The connections in use and, if known, the capacity."""
-        return str(self.active) + ("" if self.capacity is None else f" of {self.capacity:,}")
 
     @classmethod
     def others(cls, recording: Events, names: list[str]) -> Others:
@@ -304,9 +287,6 @@ class Queue(ServiceSummary, frozen=True):
         "queue = name, published, full, delivered, redelivered, acknowledged, dead_lettered, "
         "dropped, redriven, depth, peak_depth, age.mean, age.p95, age.max, peak_at, wait.mean, "
         "wait.p95, wait.max",
-        "{published} published, {acknowledged} acknowledged, {redelivered} redelivered, "
-        "{dead_lettered} dead letters, {dropped} dropped, [{redriven} redriven], age p99 {age.p99}",
-        state="depth {depth}",
         kind="queue",
     )
 

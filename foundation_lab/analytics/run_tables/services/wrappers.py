@@ -46,9 +46,6 @@ class Breaker(ServiceSummary, frozen=True):
         "breaker = name, state = hyphenated_state, opened, calls, succeeded, failed, timeouts, "
         "ignored, rejected, time closed = seconds.closed, time open = seconds.open, "
         "time half-open = seconds.half_open, downtime = seconds.down",
-        "{calls} calls, {failed} failed, {rejected} rejected, opened {opened:times}, "
-        "open for {seconds.open}",
-        state="{state}",
         kind="circuit_breaker",
     )
 
@@ -104,7 +101,6 @@ class Retry(ServiceSummary, frozen=True):
         "Retries",
         "retry = name, calls, attempts, attempts_per_call, succeeded, recovered, failed_attempts, "
         "exhausted, ignored, backoff = backoff_seconds",
-        "{calls} calls, {attempts} attempts, {recovered} recovered, {exhausted} exhausted",
         kind="retry",
     )
 
@@ -142,8 +138,6 @@ class Hedge(ServiceSummary, frozen=True):
         "hedge = name, calls, attempts, hedged, hedged_share, won, won_by_hedge, win_share, "
         "failed, cancelled, cancelled time = cancelled_seconds, exhausted, duration.mean, "
         "duration.p99",
-        "{calls} calls, {hedged} hedged ({hedged_share}), {won_by_hedge} won by a hedge, "
-        "{cancelled} attempts cancelled",
         kind="hedge",
     )
 
@@ -176,8 +170,6 @@ class Timeout(ServiceSummary, frozen=True):
         "Timeouts",
         "timeout = name, calls, timed_out, timed_out_share, orphaned calls = ghosts, "
         "duration.mean, duration.p95, duration.p99, duration.max",
-        "{calls} calls, {timed_out} timed out ({timed_out_share}), [{ghosts} of them kept "
-        "running], p99 {duration.p99} without timeouts",
         kind="timeout",
     )
 
@@ -199,10 +191,7 @@ class Fallback(ServiceSummary, frozen=True):
     """
 
     about: ClassVar = Description(
-        "Fallbacks",
-        "fallback = name, calls, used, used_share, errors",
-        "{calls} calls, {used} answered by the fallback ({used_share})",
-        kind="fallback",
+        "Fallbacks", "fallback = name, calls, used, used_share, errors", kind="fallback"
     )
 
     calls: int = count(e.fallback.Used, e.fallback.Passed)
@@ -231,8 +220,6 @@ class Cache(ServiceSummary, frozen=True):
         "Caches",
         "cache = name, hits, misses, hit_ratio, negative_hits, loads, coalesced = joined, puts, "
         "peak_size, evicted, age.mean, age.max",
-        "{hits} hits, {misses} misses, hit ratio {hit_ratio}, "
-        "{joined} waited for a load in progress, {evictions} evicted",
         kind="cache",
     )
 
@@ -246,8 +233,3 @@ class Cache(ServiceSummary, frozen=True):
     peak_size: int = of(e.cache.Put, pl.col("size").max())
     evicted: dict[str, int] = counts("reason", e.cache.Evicted)
     age: Latency = latency(e.cache.Hit, "age")
-
-    @property
-    def evictions(self) -> int:
-        """Number of evicted keys."""
-        return sum(self.evicted.values())
