@@ -167,9 +167,7 @@ def import_files(
 
 
 def report_and_answer(recording: Recording, path: Path) -> None:
-    """Write the report of imported telemetry, and print its answer; a change with its clues."""
-    from foundation_lab.investigation.request_totals import totals_of
-    from foundation_lab.prose import sentence
+    """Write the report of imported telemetry, and print its answer."""
     from foundation_lab.reporting.findings.evidence import Evidence
     from foundation_lab.reporting.findings.opening import answer
     from foundation_lab.reporting.report import report_on_run
@@ -179,14 +177,8 @@ def report_and_answer(recording: Recording, path: Path) -> None:
         say(f"report   {report_on_run(evidence, path)}")
     except FileExistsError as error:
         say(f"note: No report was written: {error}")
-    found, totals = evidence.search.found, totals_of(recording)
-    lines = []
-    if found.start is not None:
-        lines = [*str(found).splitlines(), sentence(totals.text if totals else "")]
-    elif len(evidence.requests) or totals is not None:
-        card = answer(evidence).card
-        lines = [card.headline, *card.findings]
-    for line in filter(None, lines):
+    card = answer(evidence).card
+    for line in (card.headline, *card.findings):
         say(line)
 
 

@@ -15,7 +15,7 @@ from foundation_lab.investigation.chart import investigation
 from foundation_lab.investigation.clues import Clue, is_conclusive, scores
 from foundation_lab.lab import investigate
 from foundation_lab.reporting.findings.evidence import Evidence
-from foundation_lab.reporting.findings.opening import answer, reasons
+from foundation_lab.reporting.findings.opening import answer
 
 PERIOD = {"start": 450, "end": 600}
 
@@ -196,10 +196,9 @@ def test_report_and_chart_show_the_clues(tmp_path):
     path = metrics(tmp_path, "cpu_percent", {"cart": (450, 98)})
     recording = formats.read(log(tmp_path, failing), path)
     evidence = Evidence(recording)
-    assert answer(evidence).card.headline.endswith("changed; the evidence points mostly to cart.")
-    said = dict(reasons(evidence))
-    assert said["Evidence"].startswith("cpu_percent of cart was 98")
-    assert said["Clues"].startswith("new error in cart")
+    cause, clue, *_ = answer(evidence).card.findings
+    assert cause.startswith("The cause is probably cart: cpu_percent of cart was 98")
+    assert clue.startswith("Clue: new error in cart")
     bars = {
         each.name: max(each.lengths.tolist(), key=lambda x: x > 0)
         for each in investigation(evidence.search.found).marks

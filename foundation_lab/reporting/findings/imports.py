@@ -1,15 +1,13 @@
 """The findings on imported telemetry, based on a search for incidents.
 
-Naming the wrong service would send the reader to the wrong place, so a service is named only if the
-evidence is strong.
+An incident is described in the sentences of `lab.investigate`. This module adds what the whole
+recording shows, such as a steady rise or failures at normal times.
 """
 
 from __future__ import annotations
 
 import re
 from typing import TYPE_CHECKING, Final
-
-import polars as pl
 
 from foundation_lab.analytics.objectives.verdicts import objectives
 from foundation_lab.documents.card import Card
@@ -18,13 +16,10 @@ from foundation_lab.investigation.request_totals import totals_of
 from foundation_lab.investigation.result import (
     UNKNOWN_OUTCOMES,
     basis,
-    can_have_cause,
     further_clues,
-    meaning_of_gap,
 )
 from foundation_lab.investigation.sources.freezes import STOOD_STILL
-from foundation_lab.investigation.timeline import describe_cause
-from foundation_lab.prose import plain, sentence
+from foundation_lab.prose import Verbatim, plain, sentence
 from foundation_lab.recording.schema import SAMPLE
 from foundation_lab.recording.work import checks
 from foundation_lab.recording.work.kinds import MESSAGES, REQUESTS, kind_named, work_named
@@ -38,11 +33,10 @@ from foundation_lab.reporting.findings.requests import (
     has_failures,
     overall,
 )
-from foundation_lab.reporting.findings.wording import Answer, Line, listed
-from foundation_lab.units.formatting import count_text, duration_text, share_text
+from foundation_lab.reporting.findings.wording import Answer, Line
+from foundation_lab.units.formatting import duration_text, share_text
 
 if TYPE_CHECKING:
-    from foundation_lab.investigation import Investigation
     from foundation_lab.reporting.findings.evidence import Evidence
 
 _MOST_LATE_REQUESTS: Final = 3
@@ -52,50 +46,45 @@ few may be the last requests of the period itself, and do not show a recovery.""
 
 def answer(evidence: Evidence) -> Answer:
     """Return what went wrong, when, and which service is probably the cause."""
-    run = evidence.recording
+    run, found = evidence.recording, evidence.search.found
     other = [*map(plain, other_trouble(evidence)), *_failed_checks(evidence)]
-    if evidence.search.found.start is None:
+    findings: list[str] = []
+    if found.start is None:
         headline, is_trouble = _without_incident(evidence, other)
     else:
-        headline, is_trouble = _change(evidence), True
-        if also := [*_trouble_at_other_times(evidence), *other]:
-            headline += f" Also: {'; '.join(also)}."
+        headline, is_trouble = found.headline, True
+        if _is_only_a_rise(evidence):
+            headline = sentence(_rises(evidence)[0])
+        findings += [Verbatim(each) for each in found.sentences[1:] if each != UNKNOWN_OUTCOMES]
+        findings += map(sentence, [*_trouble_at_other_times(evidence), *other])
 
     if run.facts.unknown_outcomes:
         headline += f" {UNKNOWN_OUTCOMES}"
     elif evidence.requests.is_empty() and (totals := totals_of(run)):
         headline = f"{headline} {sentence(totals.text)}" if is_trouble else sentence(totals.text)
         is_trouble |= totals.failed > USUAL_FAILURES * totals.requests
-    return Answer(Card(headline, findings=changes.headlines(evidence)), is_trouble)
+    return Answer(Card(headline, findings=[*findings, *changes.headlines(evidence)]), is_trouble)
 
 
 def reasons(evidence: Evidence) -> list[Line]:
-    """Return the details that follow the answer: evidence, errors and slow requests."""
-    lines = [*_causes(evidence), *clues(evidence.search.found)]
+    """Return the details that follow the answer: errors, slow requests and what was searched."""
+    found, lines = evidence.search.found, []
+    if found.start is None:  # or else the answer has them
+        clues = "\n".join(f"{text}." for text in further_clues(found))
+        named = {
+            "Clues": clues,
+            "Sources": basis(found),
+            "Reach": found.reach,
+            "Scope": found.scope,
+        }
+        lines += [(heading, text) for heading, text in named.items() if text]
     if evidence.examples:
         lines += _errors_and_recovery(evidence)
     # A request that a freeze held up seems to have spent the time in whichever call was open.
-    if (
-        evidence.examples
-        and not evidence.search.found.services["reason"].str.starts_with(STOOD_STILL).any()
-    ):
-        lines += described(evidence.examples[0], "Slowest request", evidence.search.found.clock)
+    if evidence.examples and not found.services["reason"].str.starts_with(STOOD_STILL).any():
+        lines += described(evidence.examples[0], "Slowest request", found.clock)
         lines += _slow_in_period(evidence)
-    share = f"one request in {evidence.weight:,}"
-    if scope := evidence.search.found.scope:
-        exact = f" All requests are counted, but calls between services are estimated from {share}."
-        lines.append(("Sample", scope + exact * (evidence.weight > 1)))
-    elif evidence.weight > 1:
-        lines.append(("Sample", f"Calls between services are estimated from {share}."))
     return lines
-
-
-def clues(found: Investigation) -> list[Line]:
-    """Return the further clues and the sources that were examined, as headings and sentences."""
-    in_answer = _affected(found)
-    texts = "\n".join(f"{text}." for text in further_clues(found) if text not in in_answer)
-    named = {"Clues": texts, "Sources": basis(found), "Reach": found.reach}
-    return [(heading, text) for heading, text in named.items() if text]
 
 
 def _without_incident(evidence: Evidence, other: list[str]) -> tuple[str, bool]:
@@ -167,38 +156,6 @@ def _failed_checks(evidence: Evidence) -> list[str]:
     return clauses
 
 
-def _change(evidence: Evidence) -> str:
-    """Return what changed, for which requests, and why."""
-    found = evidence.search.found
-    parts = [found.sentences[0].removesuffix("."), *_affected(found)]
-    if _is_only_a_rise(evidence):
-        parts[0] = _rises(evidence)[0].capitalize()
-    if found.before.errors > USUAL_FAILURES and (route := failing_route(evidence)):
-        parts.append(f"in the whole recording, {route}")
-    is_strong = found.evidence == "strong"
-    if found.is_overload:
-        bottleneck = f", and the bottleneck is {found.service}" if is_strong else ""
-        parts.append(f"the evidence points to the traffic: {found.traffic}{bottleneck}")
-        return f"{'; '.join(parts)}."
-    if found.traffic is not None:
-        parts.append(found.traffic)
-    if found.confidence == "low":
-        parts.append("this may be chance")
-    parts += filter(None, [meaning_of_gap(found)])
-    return f"{'; '.join(parts + _cause(found) if can_have_cause(found) else parts)}."
-
-
-def _cause(found: Investigation) -> list[str]:
-    """Return a clause on the cause of the change, or none if it would add no information."""
-    if found.has_one_service:  # it is often named after its file, and its callees are not recorded
-        return []
-    if found.evidence != "strong":
-        return ["the cause is unclear"]
-    if _has_alternatives(found):
-        return [f"the evidence points mostly to {found.service}"]
-    return [] if found.affected else [f"the evidence points to {found.service} or behind it"]
-
-
 def _is_only_a_rise(evidence: Evidence) -> bool:
     """Return whether the worst period is merely the end of a steady rise."""
     found = evidence.search.found
@@ -207,68 +164,20 @@ def _is_only_a_rise(evidence: Evidence) -> bool:
 
 
 def _trouble_at_other_times(evidence: Evidence) -> list[str]:
-    """Return what was wrong with requests outside the worst period."""
-    found = evidence.search.found
-    has_passed = (
-        (found.start, found.end) in evidence.search.passing_periods
-        if evidence.search.drift
-        else False
-    )
-    is_steady = evidence.search.drift is not None and evidence.search.drift.is_steady
-    is_separate = has_passed or is_steady  # or else the rise is the period itself
-    texts = _rises(evidence) if is_separate and not _is_only_a_rise(evidence) else []
-    others = evidence.search.incidents.filter(pl.col("start") != found.start, ~pl.col("is_spike"))
-    if found.recurrence:
-        texts.append(f"this {found.recurrence}")
-        others = others.filter(pl.col("finding") != found.incidents["finding"][0])
-    if len(others):
-        texts.append(f"{count_text(len(others), 'other period')} stood out")
-    texts += filter(None, [found.spikes])
-    states_failures = "failed instead of" in found.sentences[0] and not _is_only_a_rise(evidence)
-    if found.before.errors > USUAL_FAILURES and not states_failures:
+    """Return what was wrong with requests outside the incidents."""
+    found, drift = evidence.search.found, evidence.search.drift
+    texts = []
+    if drift is not None and not _is_only_a_rise(evidence):
+        has_passed = (found.start, found.end) in evidence.search.passing_periods
+        if drift.is_steady or has_passed:  # or else the rise is the period itself
+            texts += _rises(evidence)
+    if found.before.errors <= USUAL_FAILURES:
+        return texts
+    if "failed instead of" not in found.headline or _is_only_a_rise(evidence):
         texts.append(f"{share_text(found.before.errors)} of the requests failed at normal times")
+    if route := failing_route(evidence):
+        texts.append(f"in the whole recording, {route}")
     return texts
-
-
-def _has_alternatives(found: Investigation) -> bool:
-    """Return whether the cause was chosen among several services, or from logs and metrics."""
-    return len(found.services) > 1 or found.clues["source"].ne("traces").any()
-
-
-def _affected(found: Investigation) -> list[str]:
-    """Name the requests that became worse. Their figures are left out if a cause is named next."""
-    if not found.affected or found.evidence != "strong" or not _has_alternatives(found):
-        return list(found.affected[:1])
-    conditions, _, _figures = found.affected[0].rpartition(": ")
-    return [f"it affected {conditions}"]
-
-
-def _causes(evidence: Evidence) -> list[Line]:
-    """Return the evidence for the cause, the next best candidate, and the other incidents."""
-    found = evidence.search.found
-    if found.start is None:
-        return []
-    lines = [("Evidence", "No service stands out enough to be named.")]
-    if found.has_one_service:
-        lines = [("Evidence", "The recording shows only one service, so no cause is named.")]
-    if found.evidence == "strong":
-        lines = [("Evidence", f"{found.reason_for(str(found.service))}.")]
-        if found.runner_up is not None:
-            lines.append(("Runner-up", f"{found.reason_for(found.runner_up)}."))
-        elif len(found.services) > 1:
-            lines.append(("Runner-up", "No other service explains any of it."))
-    elif found.service is not None and found.clues["source"].ne("traces").any():
-        lines.append(("Best clue", f"{found.reason_for(found.service)}."))
-        if found.runner_up is not None:
-            lines.append(("Next clue", f"{found.reason_for(found.runner_up)}."))
-    others = []
-    for each in evidence.search.incidents.filter(pl.col("start") != found.start).iter_rows(
-        named=True
-    ):
-        cause = describe_cause(each)
-        note = f" ({cause})" if cause.startswith("probably") else ""
-        others.append(found.clock.period(each["start"], each["end"]) + note)
-    return [*lines, ("Other periods", f"{listed(others)}.")] if others else lines
 
 
 def _errors_and_recovery(evidence: Evidence) -> list[Line]:

@@ -48,6 +48,9 @@ def reasons(evidence: Evidence) -> list[Line]:
         lines = imports.reasons(evidence)
     else:
         lines = simulations.reasons(evidence)
+    if evidence.weight > 1:
+        share = f"one request in {evidence.weight:,}"
+        lines.append(("Sample", f"Calls between services are estimated from {share}."))
     return [*lines, *busy_workers(run), *agents.reasons(run)]
 
 

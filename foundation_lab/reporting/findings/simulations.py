@@ -124,9 +124,6 @@ def reasons(evidence: Evidence) -> list[Line]:
             lines.append((heading, text + note if late else text))
     if narrowest := waiting.among_services(run):
         lines.append(("Queueing" if _has_headroom(run) else "Bottleneck", f"{narrowest}."))
-    if evidence.weight > 1:
-        share = f"one request in {evidence.weight:,}"
-        lines.append(("Sample", f"Calls between services are estimated from {share}."))
     return lines
 
 

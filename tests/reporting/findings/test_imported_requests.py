@@ -13,10 +13,6 @@ from foundation_lab.reporting.findings.opening import answer, reasons
 from foundation_lab.services import ReplicaSet
 from tests.reporting.worlds import imported, imported_incident
 
-OUTAGE = (
-    r"From 09:00:[34]\d to 09:01:0\d UTC, [\d.]+ % of the requests failed.*points mostly to db\."
-)
-
 
 def sentence(recording):
     return answer(Evidence(recording)).card.headline
@@ -38,7 +34,11 @@ def known(investigated):
 
 
 def test_answer_says_when_what_and_which_service(known):
-    assert re.fullmatch(OUTAGE, answer(known).card.headline)
+    card = answer(known).card
+    outage = r"From 09:00:[34]\d to 09:01:0\d UTC, [\d.]+ % of the requests failed"
+    assert re.match(outage, card.headline)
+    assert card.findings[0].startswith("The cause is probably db: ")
+    assert [card.headline, *card.findings] == known.search.found.sentences
 
 
 @pytest.mark.parametrize("until", [240, 400])  # before and after the new replicas had usual times
@@ -63,36 +63,14 @@ def test_evidence_names_the_errors_and_says_if_there_was_no_recovery(known):
     assert lasting["Recovery"] == "The system did not recover before the end of the recording."
 
 
-def test_route_of_the_only_service_ends_the_answer_with_its_figures(known):
-    only, affected = known.search.found.services.head(1), ("only route = a: latency ×3",)
-    known.search.found = replace(known.search.found, services=only, affected=affected)
-    assert answer(known).card.headline.endswith("; only route = a: latency ×3.")
-
-
-def test_only_service_has_no_runner_up(known):
-    assert "Runner-up" in dict(reasons(known))
-    known.search.found = replace(known.search.found, services=known.search.found.services.head(1))
-    assert "Runner-up" not in dict(reasons(known))
-
-
-def test_weak_evidence_names_no_service(known):
+def test_weak_evidence_names_no_cause(known):
     known.search.found = replace(known.search.found, evidence="weak")
-    assert answer(known).card.headline.endswith("; the cause is unclear.")
-    assert dict(reasons(known))["Evidence"] == "No service stands out enough to be named."
+    assert answer(known).card.findings[0] == "The evidence is too weak to name the cause."
 
 
-@pytest.mark.parametrize(
-    ("evidence", "ending", "clue"),
-    [
-        ("strong", "; it affected only route = a: b; the evidence points mostly to db.", True),
-        ("weak", "; only route = a: b: latency ×3; the cause is unclear.", False),
-    ],
-)
-def test_figures_of_a_route_stand_once(evidence, ending, clue, known):
-    affected = ("only route = a: b: latency ×3",)
-    known.search.found = replace(known.search.found, evidence=evidence, affected=affected)
-    assert answer(known).card.headline.endswith(ending)
-    assert ("latency ×3" in dict(reasons(known)).get("Clues", "")) == clue
+def test_figures_of_a_route_stand_once(known):
+    known.search.found = replace(known.search.found, affected=("only route = a: latency ×3",))
+    assert str([answer(known).card.findings, reasons(known)]).count("latency ×3") == 1
 
 
 @pytest.mark.parametrize(

@@ -37,35 +37,29 @@ def told():
 
 def test_cause_is_worded_by_the_kind_of_incident(told):
     def cause(**changes):
-        return told(affected=(), **changes)[0].card.headline.partition("; ")[2]
+        return " ".join(told(affected=(), **changes)[0].card.findings)
 
     more, incidents = "twice as many requests came", told.found.incidents
-    assert cause(traffic=more) == "twice as many requests came; the evidence points mostly to db."
-    assert cause(traffic=more, is_overload=True) == (
-        "the evidence points to the traffic: twice as many requests came, and the bottleneck is db."
+    assert f"Clue: {more}." in cause(traffic=more)
+    overload = {"traffic": more, "is_overload": True}
+    assert f"a rise of traffic: {more}. The bottleneck is db" in cause(**overload)
+    assert "The bottleneck may be db" in cause(**overload, evidence="weak")
+    assert "may not be an incident" in cause(
+        incidents=incidents.with_columns(confidence=pl.lit("low"))
     )
-    assert (
-        cause(traffic=more, is_overload=True, evidence="weak")
-        == "the evidence points to the traffic: twice as many requests came."
-    )
-    assert (
-        cause(incidents=incidents.with_columns(confidence=pl.lit("low")))
-        == "this may be chance; the evidence points mostly to db."
-    )
-    assert cause(services=told.found.services.head(1)) == "the evidence points to db or behind it."
-    assert cause(has_one_service=True) == ""
-    assert "only one service" in told(has_one_service=True, evidence="weak")[1]["Evidence"]
+    assert "in db or behind it" in cause(services=told.found.services.head(1))
+    assert "only one service" in cause(has_one_service=True, service=None)
 
 
 def test_failures_at_normal_times_are_added_unless_the_change_states_them(told):
-    def sentence(share, known):
-        return told(known, before=told.found.before._replace(errors=share))[0].card.headline
+    def findings(share, known):
+        return " ".join(
+            told(known, before=told.found.before._replace(errors=share))[0].card.findings
+        )
 
     only_a_rise = {"drift": RISE, "periods": told.found.periods.clear()}
-    assert sentence(0.015, only_a_rise).endswith(
-        " Also: 1.5 % of the requests failed at normal times."
-    )
-    assert "Also" not in sentence(0.01, only_a_rise) + sentence(0.05, {})
+    assert "1.5 % of the requests failed at normal times." in findings(0.015, only_a_rise)
+    assert "normal times" not in findings(0.01, only_a_rise) + findings(0.05, {})
 
 
 def test_errors_of_the_period_are_listed_if_they_are_more_than_usual(told):
@@ -91,43 +85,28 @@ def test_slow_request_of_the_period_is_added_if_the_slowest_lies_outside(told):
 
 
 def test_sample_is_described_once(told):
-    def sample(weight, scope=None):
-        return told({"weight": weight}, scope=scope)[1].get("Sample")
-
-    assert (sample(1), sample(1, "Some were searched.")) == (None, "Some were searched.")
-    assert sample(2) == "Calls between services are estimated from one request in 2."
-    assert sample(2, "Some were searched.") == (
-        "Some were searched. All requests are counted, but calls between services are estimated "
-        "from one request in 2."
-    )
+    assert "Sample" not in told()[1]
+    found, why = told({"weight": 2}, scope="Some were searched.")
+    assert why["Sample"] == "Calls between services are estimated from one request in 2."
+    assert str([found.card.findings, why]).count("Some were searched.") == 1
 
 
 def test_steady_rise_and_other_periods_follow_the_change(told):
-    found = told.found
-    assert (
-        told({"drift": RISE})[0].card.headline.partition(" Also")[2]
-        == ": latency rose steadily from about 40 ms to 60 ms."
-    )
-    uneven = {"drift": RISE._replace(is_steady=False)}
-    assert (
-        told(uneven | {"passing_periods": [(found.start, found.end)]})[0].card.headline.partition(
-            " Also"
-        )[2]
-        == ": latency rose from about 40 ms to 60 ms."
-    )
-    assert "Also" not in told(uneven | {"passing_periods": []})[0].card.headline
-    assert told({"drift": RISE, "periods": found.periods.clear()})[0].card.headline.startswith(
-        "Latency rose steadily"
-    )
+    def last(known, **changes):
+        return told(known, **changes)[0].card.findings[-1]
 
-    def with_earlier(rows):
-        return pl.concat([rows.head(1), rows.head(1).with_columns(start=1.0, end=5.0)])
+    found, uneven = told.found, {"drift": RISE._replace(is_steady=False)}
+    assert last({"drift": RISE}) == "Latency rose steadily from about 40 ms to 60 ms."
+    passing = {"passing_periods": [(found.start, found.end)]}
+    assert last(uneven | passing) == "Latency rose from about 40 ms to 60 ms."
+    assert "rose" not in last(uneven | {"passing_periods": []})
+    only_a_rise, _ = told({"drift": RISE, "periods": found.periods.clear()})
+    assert only_a_rise.card.headline.startswith("Latency rose steadily")
 
-    said, why = told(
-        {"periods": with_earlier(found.periods)}, incidents=with_earlier(found.incidents)
-    )
-    assert said.card.headline.endswith(" Also: 1 other period stood out.")
-    assert why["Other periods"] == "09:00:01 to 09:00:05 UTC (probably db)."
+    first = found.incidents.head(1)
+    earlier = last({}, incidents=pl.concat([first, first.with_columns(start=1.0, end=5.0)]))
+    assert earlier.startswith("Also from 09:00:01 to 09:00:05 UTC")
+    assert earlier.endswith("probably explained by db.")
 
 
 def test_recording_without_a_change_is_described_by_what_was_examined(told, monkeypatch):
@@ -160,13 +139,4 @@ def test_a_change_is_trouble_and_its_slowest_request_is_described(told):
     assert found.is_trouble
     assert why["Slowest request"].startswith(
         f"{duration_text(told.requests['duration'].max())}, ended at"
-    )
-    two = told.found.services.head(2)
-    assert told(services=two, affected=())[0].card.headline.endswith(
-        "the evidence points mostly to db."
-    )
-    assert "Runner-up" in told(services=two)[1]
-    assert (
-        "; only a: slow; the"
-        in told(evidence="weak", affected=("only a: slow", "only b: slow"))[0].card.headline
     )
