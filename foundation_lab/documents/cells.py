@@ -63,26 +63,6 @@ class Change(Cell):
 
 
 @dataclass(frozen=True)
-class Estimate(Cell):
-    """A value with its confidence interval, such as ``95 ms [90 ms, 1 s]``."""
-
-    value: float | None
-    low: float | None
-    high: float | None
-
-    def text(self, write: Formatter, unit: str) -> str:
-        """Return the value, followed by the interval if it is known."""
-        value, low, high = (write.value(each, unit) for each in (self.value, self.low, self.high))
-        if self.low is None or self.high is None:
-            return value
-        return f"{value} [{low}, {high}]"
-
-    def parts(self) -> dict[str, Any]:
-        """Return the value and the ends of its interval."""
-        return {"": self.value, "low": self.low, "high": self.high}
-
-
-@dataclass(frozen=True)
 class Remarked(Cell):
     """A value or another cell, followed by a mark or a few words.
 

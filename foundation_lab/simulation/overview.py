@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import html
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
@@ -17,18 +16,10 @@ def line(sim: Simulation) -> str:
 
 
 def page(sim: Simulation) -> str:
-    """Return the content of `line` as HTML, with a table of the components and their states."""
-    rows = "".join(
-        f"<tr><td style='text-align:left'>{html.escape(component.name)}</td>"
-        f"<td style='padding:.5em;text-align:left'>{html.escape(component.kind)}</td>"
-        f"<td style='text-align:left'>{html.escape(component.status)}</td></tr>"
-        for component in sim.components.values()
-    )
-    return (
-        f"<div><b>Simulation</b> {html.escape(sim.name)} &middot; seed {sim.seed} &middot; "
-        f"t = {sim.now:g} s &middot; {sim.recorder.rows:,} events"
-        "<table><thead><tr><th style='text-align:left'>name</th>"
-        "<th style='padding:.5em;text-align:left'>kind</th>"
-        "<th style='text-align:left'>state</th></tr>"
-        f"</thead><tbody>{rows}</tbody></table></div>"
-    )
+    """Return the `line` as HTML, with a table of the components and their states."""
+    from foundation_lab.documents import blocks, html, table  # noqa: PLC0415  (slow to load)
+
+    rows = [(each.name, each.kind, each.status) for each in sim.components.values()]
+    components = table.Table.of(dict.fromkeys(("name", "kind", "state")), rows)
+    heading = blocks.Paragraph([line(sim)[1:-1]], blocks.Role.HEADLINE)
+    return html.for_notebook([heading, components])

@@ -17,7 +17,7 @@ from foundation_lab.documents.blocks import (
     Section,
     for_readers,
 )
-from foundation_lab.documents.cells import Change, Estimate, Remarked
+from foundation_lab.documents.cells import Change, Remarked
 from foundation_lab.documents.table import Column, Table
 from foundation_lab.prose import Note
 from foundation_lab.units.values import (
@@ -112,12 +112,6 @@ def test_a_name_stays_text(name):
             "60 ms → 5 s",
             {"p99_before (s)": 0.06, "p99 (s)": 5, "p99_significant": True},
         ),
-        (
-            Estimate(1, 0.5, 2),
-            "1 s [500 ms, 2 s]",
-            {"p99 (s)": 1, "p99_low (s)": 0.5, "p99_high (s)": 2},
-        ),
-        (Estimate(1, None, None), "1 s", {"p99 (s)": 1, "p99_low (s)": "", "p99_high (s)": ""}),
         (Remarked(2, " (rising)"), "2 s (rising)", {"p99 (s)": 2, "p99_remark": "(rising)"}),
         (
             OpenFigure.between(66, math.inf),

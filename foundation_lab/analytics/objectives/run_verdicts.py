@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from collections import Counter
-from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from dataclasses import replace
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from foundation_lab.analytics.objectives.display import headline_of
 from foundation_lab.analytics.objectives.error_budget import (
@@ -22,7 +22,7 @@ from foundation_lab.analytics.objectives.indicators.doubts import (
 from foundation_lab.analytics.objectives.table import UNITS, Check, ObjectiveTable, Setting
 from foundation_lab.analytics.objectives.verdicts import label_of, objectives, target_of
 from foundation_lab.documents.card import Card
-from foundation_lab.documents.cells import Cell, Phrase, Strong
+from foundation_lab.documents.cells import Phrase, Strong, Worded
 from foundation_lab.documents.table import Column, Table
 from foundation_lab.prose import plain
 from foundation_lab.recording.objectives import names
@@ -106,7 +106,7 @@ def table_of_verdicts(
         Column("at most", [each.at_most for each in verdicts], units, is_displayed=False),
         Column("reason", [each.undecided for each in verdicts], TEXT, is_displayed=False),
     ]
-    if any(used := [_Used(each) if each else "" for each in map(budget_of, verdicts)]):
+    if any(used := [_used(each) if each else "" for each in map(budget_of, verdicts)]):
         columns.append(Column("error budget used", used, SHARE))
     if any(by_fault := [_charges(each, splits.get(each), clock) for each in verdicts]):
         columns.append(Column("by fault", by_fault, TEXT))
@@ -159,17 +159,10 @@ def budget_table(run: Events, splits: Mapping[Verdict, Split] = {}) -> Table:
     return Table.of(_OF_BUDGETS, rows, write=formatter_of(run), name="error budget", notes=notes)
 
 
-@dataclass(frozen=True)
-class _Used(Cell):
-    """How much of an error budget a run used."""
-
-    budget: Budget
-
-    def text(self, write: Formatter, unit: str) -> str:  # noqa: ARG002  (it is always a share)
-        return used_text(self.budget.bad, self.budget) if self.budget.allowed > 0 else "no budget"
-
-    def parts(self) -> dict[str, Any]:
-        return {"": self.budget.used(self.budget.bad)}
+def _used(budget: Budget) -> Worded:
+    """Return how much of an error budget a run used."""
+    words = used_text(budget.bad, budget) if budget.allowed > 0 else "no budget"
+    return Worded(budget.used(budget.bad), words)
 
 
 def _charges(verdict: Verdict, split: Split | None, clock: Clock) -> str:

@@ -12,7 +12,7 @@ from foundation_lab.analytics.objectives.verdicts import label_of
 from foundation_lab.analytics.overview.faults import period_text
 from foundation_lab.analytics.overview.kinds import KINDS, RESOURCE, STREAM, noun_of
 from foundation_lab.documents.blocks import Section
-from foundation_lab.documents.cells import Cell, Phrase, Remarked, Strong
+from foundation_lab.documents.cells import Cell, Phrase, Remarked, Strong, Worded
 from foundation_lab.documents.table import Column, Table
 from foundation_lab.prose import plain
 from foundation_lab.units.formatting import first_few
@@ -91,14 +91,8 @@ def _of_tracks(runs: Runs, kind: str, columns: Sequence[Column], sheet: str) -> 
 # -- Totals ----------------------------------------------------------------------------------------
 
 
-class _Unknown(Cell):
-    """A count that the data cannot give. A dash might be read as zero."""
-
-    def text(self, write: Formatter, unit: str) -> str:  # noqa: ARG002
-        return "unknown"
-
-    def parts(self) -> dict[str, Any]:
-        return {"": None}
+_UNKNOWN: Final = Worded(None, "unknown")
+"""A count that the data cannot give. A dash might be read as zero."""
 
 
 @dataclass(frozen=True)
@@ -165,7 +159,7 @@ def _total(run: Run, track: Track, name: str, unit: str) -> object:
     if name == "open_periods" and value is not None:
         return _Periods(value)
     if name == "in_flight" and math.isnan(value):
-        return _Unknown()
+        return _UNKNOWN
     limits = [limit for limit in _in_cells(track) if limit.metric == name]
     if not limits:
         return value
@@ -267,7 +261,7 @@ def _highest_p99(run: Run, track: Track) -> _Peak | None:
 
 def _most_in_flight(track: Track) -> Cell | int:
     if track.details is None or track.details.peak is None:
-        return _Unknown()
+        return _UNKNOWN
     most, time = track.details.peak
     return _Peak(most, time) if most else 0
 
