@@ -63,8 +63,8 @@ check-service: schema manual  ## the tests that concern a new service: make chec
 	    tests/test_project.py::test_every_service_error_is_exported_at_the_top_level
 
 check-analysis: manual  ## the same for an analysis: make check-analysis NAME=percentiles
-	$(BIN)pytest -q --tb=short -m 'not special' foundation_lab/analytics/analyses/$(PART) \
-	    tests/analytics/analyses/$(PART) tests/test_docs.py tests/test_public_names.py
+	$(BIN)pytest -q --tb=short -m 'not special' $(wildcard foundation_lab/analytics/analyses/$(PART)*) \
+	    $(wildcard tests/analytics/analyses/$(PART) tests/analytics/analyses/test_$(PART).py) tests/test_docs.py tests/test_public_names.py
 
 check-protocol: schema manual  ## the same for a protocol: make check-protocol NAME=auction
 	$(call PART_PYTEST,agents) $(SIMULATED_PART_TESTS) tests/reporting/findings/test_failed_sessions.py

@@ -33,6 +33,7 @@ SUITES = {
     "analysis": (
         "tests/alerting",
         "tests/analytics",
+        "tests/charts",
         "tests/documents",
         "tests/recording",
         "tests/reporting",

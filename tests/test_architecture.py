@@ -65,21 +65,25 @@ def test_diagram_has_each_part_once_and_all_imports_follow_its_arrows() -> None:
     against = {
         (high, low) for high, low in imports if (layer_of[high], layer_of[low]) not in allowed
     }
-    assert against == {  # local imports, on the user's request
-        ("alerting", "formats"),
-        ("scenario", "formats"),
-        ("reporting", "investigation"),
-        ("recording", "summary"),
-        ("recording", "reporting"),
+    assert {high for high, _ in against} == {"recording"}
+
+
+def test_only_two_modules_import_upwards_even_for_types() -> None:
+    layers = contract("layers")["layers"]
+    height = {part: -depth for depth, layer in enumerate(layers) for part in layer.split(" | ")}
+    graph = grimp.build_graph(PACKAGE, cache_dir=None)
+    height_of = {module: height[module.split(".")[1]] for module in graph.modules - {PACKAGE}}
+    upwards = {
+        module.removeprefix(f"{PACKAGE}.")
+        for module, own in height_of.items()
+        for imported in graph.find_modules_directly_imported_by(module) - {PACKAGE}
+        if height_of[imported] > own
     }
+    assert upwards == {"recording.inputs", "recording.recording"}
 
 
 def test_readme_example_loads_no_add_on(tmp_path: Path) -> None:
-    settings = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))
-    contracts = {
-        contract["id"]: contract for contract in settings["tool"]["importlinter"]["contracts"]
-    }
-    add_ons = contracts["centre"]["protected_modules"]
+    add_ons = contract("addons")["protected_modules"]
     blocks = [block for block in blocks_of(README) if block.language in {"python", "pycon"}]
     example = [code_of(block) for block in blocks]
     check = f"import sys; loaded = sys.modules.keys() & {add_ons}; assert not loaded, loaded"
@@ -187,6 +191,14 @@ def test_diagram_with_grouped_nodes_is_parsed_into_single_arrows() -> None:
 def test_unsupported_arrow_is_rejected() -> None:
     with pytest.raises(ValueError, match=r"a -\.-> b"):
         arrows_drawn("flowchart TD\n    a -.-> b\n")
+
+
+def contract(name: str) -> dict:
+    """Return an import contract of the project."""
+    settings = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))
+    return next(
+        each for each in settings["tool"]["importlinter"]["contracts"] if each["id"] == name
+    )
 
 
 def paths_in(text: str) -> list[Path]:

@@ -23,8 +23,8 @@ PROJECT: dict[str, Any] = tomllib.loads((ROOT / "pyproject.toml").read_text(enco
     "project"
 ]
 
-SHIPPED_FOR_THE_USER = {"ipywidgets", "jupyterlab", "pyarrow"}
-"""Dependencies without an import: notebooks and sliders, and pyarrow for polars' `to_pandas`."""
+SHIPPED_FOR_THE_USER = {"ipywidgets", "jinja2", "jupyterlab", "pyarrow"}
+"""Dependencies without an import: for notebooks, sliders, a `Styler` and polars' `to_pandas`."""
 
 DISTRIBUTIONS = {
     "time_machine": "time-machine",
@@ -33,7 +33,6 @@ DISTRIBUTIONS = {
     "_pytest": "pytest",
     "google": "protobuf",
     "markdown_it": "markdown-it-py",
-    "markupsafe": "jinja2",
     "opentelemetry": "opentelemetry-proto",
     "pydantic_core": "pydantic",
     "python_calamine": "python-calamine",

@@ -39,7 +39,7 @@ CLASSES = {
     for each in public(module).values()
     if isinstance(each, type)
     and each.__module__.startswith("foundation_lab.")
-    and not (issubclass(each, Exception) and isinstance(each.__init__, WrapperDescriptorType))
+    and not (issubclass(each, Exception | str) and isinstance(each.__init__, WrapperDescriptorType))
 }
 
 

@@ -283,7 +283,7 @@ def test_full_disk_during_a_run_ends_it_and_keeps_its_rows(path: Path, tmp_path:
             ["r"],
             "interrupted: saving r. Press Ctrl-C again to abort.\ninterrupted: r was saved\n",
         ),
-        ("write_report", ["r"], "interrupted: r was saved\n"),
+        ("report_on_run", ["r"], "interrupted: r was saved\n"),
     ],
 )
 def test_ctrl_c_reports_saved_files(
@@ -292,7 +292,7 @@ def test_ctrl_c_reports_saved_files(
     module = {
         "load_scenario": "foundation_lab.scenario.load",
         "write_folder": "foundation_lab.recording.storage.parquet_folder",
-        "write_report": "foundation_lab.reporting",
+        "report_on_run": "foundation_lab.reporting.report",
     }[function]
     program = (
         f"import signal, {module} as module\n"
@@ -549,9 +549,7 @@ def test_compare_writes_a_figure_and_requires_force_to_replace_it(
     done = command_line(*command, folder=tmp_path)
     assert done.returncode == 0
     assert done.stdout.rstrip().endswith("figure  figure.html")
-    assert "successful requests per second" in (tmp_path / "figure.html").read_text(
-        encoding="utf-8"
-    )
+    assert "throughput" in (tmp_path / "figure.html").read_text(encoding="utf-8")
     assert command_line(*command, folder=tmp_path).returncode == 2
     assert command_line(*command, "--force", folder=tmp_path).returncode == 0
     wrong = command_line(*command, "--force", "--client", "wep", folder=tmp_path)

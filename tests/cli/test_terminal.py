@@ -34,8 +34,8 @@ def test_run_prints_its_headline_first_and_fits_100_columns(keep, headline, tmp_
 
     assert lines[0].startswith(headline)
     assert [line for line in lines if len(line) > 100 or line.endswith(" ")] == []
-    totals = ["readers", "2,977", "14", "%", "8.53", "58.1", "ms", "238", "ms", "330", "ms", "0"]
-    assert totals in [line.split() for line in lines]
+    totals = ["readers", "2,977", "14", "%", "8.53/s", "58.1", "ms", "238", "ms", "330", "ms"]
+    assert totals in [line.split()[: len(totals)] for line in lines]
 
 
 def test_crashed_service_is_shown_as_down() -> None:

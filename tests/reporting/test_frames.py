@@ -135,7 +135,7 @@ def test_frames_show_their_units():
     assert f">{open_for:g} s<" in run.breakers._repr_html_()
     assert ">100 %<" in run.periods._repr_html_()
     assert f">{run.errors['first_at'][0]:.3f} s<" in run.errors._repr_html_()
-    assert ">30.000 s<" in run.periods.select("start")._repr_html_()
+    assert ">30 s<" in run.periods.select("start")._repr_html_()
 
 
 def test_no_table_hides_a_single_row():

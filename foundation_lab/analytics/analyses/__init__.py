@@ -1,4 +1,4 @@
-"""The `lab` analyses, each in one folder that holds its search and its wording.
+"""The `lab` analyses. Each is one module, or a folder if it has a search and its own wording.
 
 An analysis has two steps: ``examine`` reduces one run or dataframe to a small summary, and
 ``conclude`` combines the summaries into a result. `analytics.explore` does everything else. Start

@@ -58,12 +58,12 @@ def _of_findings(result: Changes) -> Chart:
     if not shown:
         return empty_chart(_TITLE, result.sentences[0])
     in_model_time, blocks = shown[0].in_model_time, len(shown[0].blocks)
-    time = TimeColumn(pl.Series([0.0]), in_model_time=in_model_time)
-    time.axis = replace(time.axis, from_zero=True)
+    clock = TimeColumn(pl.Series([0.0]), in_model_time=in_model_time)
+    clock.axis = replace(clock.axis, from_zero=True)
     has_one_clock = all(each.blocks["time"].count() for each in shown)
     if not has_one_clock:
         middles = (blocks / 4, blocks * 3 / 4)
-        time.axis = Axis(range=(0, blocks), ticks=middles, tick_labels=NAMES, grid=None)
+        clock.axis = Axis(range=(0, blocks), ticks=middles, tick_labels=NAMES, grid=None)
     panels = []
     for change in shown:
         heading = f"{change._subject}: {change.summary}"
@@ -75,7 +75,7 @@ def _of_findings(result: Changes) -> Chart:
             panel = replace(panel, curves=curves, spans=[Span(blocks / 2, blocks)])
         panels.append(panel)
     notes = [] if changed else ["no group changed by more than it varies over time"]
-    return lines(_TITLE, time, panels, notes=notes, dated_by="end", in_model_time=in_model_time)
+    return lines(_TITLE, clock, panels, notes=notes, dated_by="end", in_model_time=in_model_time)
 
 
 def _of_simulations(result: Changes, found: Overview) -> Chart:

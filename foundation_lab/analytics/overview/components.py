@@ -152,11 +152,17 @@ def _breakers(run: Events, edges: Numbers) -> Iterator[Track]:
     grid, first, last = _grid(edges), float(edges[0]), float(edges[-1])
     rejections = run.frame(events.circuit_breaker.CallRejected, ["time", "service_id"])
     states = breaker_spans(run).filter(pl.col("start") <= last)
-    for name, rows in _by_service(states.rename({"service": "service_id"})).items():
-        is_open = rows["state"].is_in(_OPEN)
-        spans = rows.filter(is_open, pl.col("end") > first).select("start", "end").rows()
-        periods = tuple((max(start, first), min(end, last)) for start, end in spans)
-        rejected = grid.sums(rejections.filter(service_id=name)["time"].to_numpy())
+    states = states.rename({"service": "service_id"}).with_columns(
+        is_open=pl.col("state").is_in(_OPEN), is_half_open=pl.col("state") == "half_open"
+    )
+    rejections_of = _by_service(rejections)
+    for name, rows in _by_service(states).items():
+        periods = tuple(
+            (max(start, first), min(end, last))
+            for start, end, is_open in zip(rows["start"], rows["end"], rows["is_open"], strict=True)
+            if is_open and end > first
+        )
+        rejected = grid.sums(rejections_of.get(name, rejections.clear())["time"].to_numpy())
         totals = {
             "open_periods": periods,
             "times_open": len(periods),
@@ -164,8 +170,8 @@ def _breakers(run: Events, edges: Numbers) -> Iterator[Track]:
             "rejected": int(rejected.sum()),
         }
         windows = {
-            "open": Level.of(rows["start"], is_open).means(edges),
-            "half_open": Level.of(rows["start"], rows["state"] == "half_open").means(edges),
+            "open": Level.of(rows["start"], rows["is_open"]).means(edges),
+            "half_open": Level.of(rows["start"], rows["is_half_open"]).means(edges),
             "rejected": ratio(rejected, grid.lengths),
         }
         yield Track(BREAKER, name, totals, {key: own.tolist() for key, own in windows.items()})

@@ -38,7 +38,7 @@ class Timing(msgspec.Struct, frozen=True):
         "Durations by service",
         "service, event, count = duration.count, mean = duration.mean, "
         f"{percentile_columns('duration')}, max = duration.max",
-        note="Events with an error or a failed outcome are excluded.",
+        note="Failures are excluded.",
     )
 
     service: str

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import re
 import sys
+from functools import cache
 from importlib import import_module
 from typing import TYPE_CHECKING, Final
 
@@ -59,6 +60,9 @@ a stage is needed; most texts need only the second."""
 
 _ANY: Final = "|".join(pattern for stage in _STAGES for pattern in stage)
 
+_SHORT: Final = 200
+"""Up to this many characters, `re` has finished before polars has started a query."""
+
 
 def without_secrets(text: str) -> str:
     """Return a text without the query strings and passwords of its URLs, and without tokens.
@@ -69,7 +73,8 @@ def without_secrets(text: str) -> str:
     'user=ann password="***" status=200'
     """
     text = text.encode(errors="backslashreplace").decode()  # a path may have lone surrogates
-    if sys.modules.get("polars") is None:  # in a test, or in the light installation
+    # polars is missing in the light installation, and a test may not have loaded it.
+    if len(text) <= _SHORT or sys.modules.get("polars") is None:
         return _with_module_re(text)
     polars = import_module("polars")  # waits if another thread is still importing it
     return str(column_without_secrets(polars.Series([text], dtype=polars.String)).item())
@@ -107,9 +112,18 @@ def column_without_secrets(texts: pl.Series) -> pl.Series:
 
 def _with_module_re(text: str) -> str:
     """Apply the patterns without polars, whose search is much faster on long texts."""
+    for pattern, replacement in _translated():
+        text = pattern.sub(replacement, text)
+    return text
+
+
+@cache
+def _translated() -> list[tuple[re.Pattern[str], str]]:
+    """Return all patterns and their replacements in the syntax of `re`."""
+    pairs = []
     for stage in _STAGES:
         for pattern, replacement in stage.items():
             translated = pattern.replace("[:word:]", "0-9A-Za-z_").replace("(?i-u:", "(?ai:")
             groups = re.sub(r"\$\{(\d)\}", r"\\g<\1>", replacement)
-            text = re.sub(re.sub(r"\$$", r"\\Z", translated), groups, text)
-    return text
+            pairs.append((re.compile(re.sub(r"\$$", r"\\Z", translated)), groups))
+    return pairs

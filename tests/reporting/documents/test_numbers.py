@@ -37,7 +37,7 @@ def test_a_run_has_numbers_unless_text_is_asked_for(tmp_path):
     assert with_numbers_as_text(text) >= {"overview", "objectives", "percentiles", "impact"}
     assert not with_numbers_as_text(numeric)
     assert list(sheets(numeric)) == list(sheets(text))
-    assert list(sheets(numeric))[:3] == ["answer", "run", "overview"]
+    assert list(sheets(numeric))[:3] == ["answer", "objectives", "overview"]
     assert sheets(lab.report(run(), tmp_path / "same.xlsx", numbers=True)) == sheets(numeric)
 
     found, exact = records(numeric), lab.percentiles(run()).frame.row(0, named=True)
@@ -87,9 +87,10 @@ def test_a_workbook_does_not_explain_the_marks_of_a_page(tmp_path):
     assert "✗" not in str(sheets(lab.report(results, tmp_path / "r.xlsx")))
 
 
-def test_a_run_without_defects_has_an_empty_cell_for_them(tmp_path):
-    rows = sheets(lab.report(run(), tmp_path / "r.xlsx"))["run"]
-    assert [any(cells) for name, *cells in rows if name == "defects"] == [False]
+def test_a_workbook_identifies_its_run(tmp_path):
+    answer = str(sheets(lab.report(run(), tmp_path / "r.xlsx"))["answer"])
+    assert run().digest in answer
+    assert f"seed {run().facts.seed}" in answer
 
 
 def test_sheets_have_the_headings_and_the_clock_of_the_page(book):

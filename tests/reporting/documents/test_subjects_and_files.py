@@ -17,7 +17,7 @@ from typer.testing import CliRunner
 
 from foundation_lab import Backend, Simulation, Workload, exponential, lab, poisson
 from foundation_lab.cli import app
-from foundation_lab.errors import InvalidFile
+from foundation_lab.errors import InvalidRecording
 from foundation_lab.output import browser
 from foundation_lab.output.pages import WrittenAsHtml
 from foundation_lab.reporting import views, write_report
@@ -94,7 +94,7 @@ def test_comparison_opens_in_plain_words(run, tmp_path):
 def test_other_subjects_and_options_without_effect_are_refused(sweep, tmp_path):
     with pytest.raises(TypeError, match=r"type int.* other results in sections"):
         write_report(7, tmp_path / "r.html")
-    with pytest.raises(InvalidFile, match="no timestamp column"):
+    with pytest.raises(InvalidRecording, match="no timestamp column"):
         write_report(pl.DataFrame(), tmp_path / "r.html")
     with pytest.raises(ValueError, match="wall_clock applies only to reports on a recording"):
         write_report(sweep, tmp_path / "r.html", wall_clock=False)
@@ -109,9 +109,9 @@ def test_workbook_opens_with_the_answer_and_has_own_tables(run, tmp_path):
     frame = pd.DataFrame({"cost": [1.5, None]}, index=pd.Index(["=1+1", "b"], name="plan"))
     own = {"Advice": "Buy **more**.", "Costs/year": [frame, pl.DataFrame({"n": [[1]]})]}
     found = sheets(write_report(run, tmp_path / "r.XLSX", sections=own))
-    assert list(found)[4:7] == ["Costs year", "Costs year 2", "clients"]
+    assert list(found)[:4] == ["answer", "Costs year", "Costs year 2", "overview"]
     sentence = verdict(run, tmp_path)[0].replace("\u00a0", " ")
-    heading, text = found["answer"][0]
+    heading, text = found["answer"][1]
     assert (heading, text.splitlines()[0]) == ("What happened", sentence)
     assert ["Advice", "Buy more."] in found["answer"]
     assert found["Costs year"] == [["plan", "cost"], ["=1+1", 1.5], ["b", ""]]

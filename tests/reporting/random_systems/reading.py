@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from itertools import groupby
 
+from foundation_lab.analytics.fault_effects.fault_table import with_recovery_of
 from foundation_lab.prose import plain
 from foundation_lab.reporting import summarise
 from foundation_lab.reporting.findings.components import other_trouble
@@ -105,7 +106,8 @@ def _check_table(run: Run, rows) -> None:
 def _check_culprits(run: Run) -> None:
     """Check the rows that are displayed, and those of the frame, which end at the same time."""
     healthy = run.case.healthy.events
-    for (joint, own), in_frame in zip(run.impact._attributed, run.impact._joint_rows, strict=True):
+    for joint, own in run.impact._attributed:
+        in_frame = with_recovery_of(own, joint)
         whole, part = (
             Episode(injected(row.faults, run.events), run.events, healthy) for row in (joint, own)
         )
