@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from functools import wraps
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from foundation_lab._interface.suggestions import refuse_unknown_keywords
 from foundation_lab.analytics.analyses.api import percentiles
@@ -36,6 +36,9 @@ from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.work.kinds import REQUESTS, main_work
 from foundation_lab.reporting.over_time.requests import comparison
 from foundation_lab.telemetry import events
+
+if TYPE_CHECKING:
+    from foundation_lab.investigation.result import Investigation
 
 
 def _also_for_results(of_data: Callable[..., Chart]) -> Callable[..., Chart]:
@@ -118,7 +121,7 @@ def plot(
     return chart.retitled(title)
 
 
-def investigation(found: Any) -> Chart:
+def investigation(found: Investigation) -> Chart:
     """Return the figure of `lab.investigate`.
 
     The upper panels show errors and latency of the requests, with the changed period in red, and

@@ -51,6 +51,7 @@ def test_counts_are_grouped_but_ids_are_not():
     assert shown(analytics.heat_map(frame, by="pod", bins=1))[::4] == ["4711", "1,200"]
 
 
-def test_a_long_result_shows_its_first_and_last_rows():
-    cells = shown(analytics.heat_map(CALLS, bins=range(101)))[2::4]
-    assert [cells[0], cells[12], cells[-1]] == ["1 s", "…", "100 s"]
+def test_a_long_result_shows_its_first_rows_and_counts_the_others():
+    result = analytics.heat_map(CALLS, bins=range(101))
+    assert shown(result)[2::4] == [f"{number} s" for number in range(1, 25)]
+    assert "24 of 100 rows" in result._repr_html_()

@@ -30,6 +30,7 @@ OTHER_WORDS = {
 OF_ONE_EVENT = {"analytics.effects", "analytics.known_messages"}
 """Their `sequence` is always that of an event, and never a request."""
 
+OF_STREAMS = (lab.percentiles, lab.anomalies, lab.breakdown, lab.overview)
 OF_ROWS = {
     name: function
     for name, function in SIBLINGS.items()
@@ -60,8 +61,7 @@ def test_no_sibling_has_only_another_word_for_an_idea(word):
         and word not in parameters(function)
         and name not in OF_ONE_EVENT
         # Their `stream` may be a queue.
-        and function.__module__
-        not in {verb.__module__ for verb in (lab.percentiles, lab.breakdown, lab.overview)}
+        and function.__module__ not in {verb.__module__ for verb in OF_STREAMS}
     ]
     assert odd == []
 

@@ -1,7 +1,6 @@
 """Tokens and passwords reach no name, error or note."""
 
 import json
-import sys
 
 import polars as pl
 import pytest
@@ -39,10 +38,9 @@ from foundation_lab.recording.texts.secrets import column_without_secrets, witho
         ("/services/T01/B02/4711", "/services/T01/B02/***"),
     ],
 )
-def test_a_secret_is_removed(text, expected, monkeypatch):
+def test_a_secret_is_removed(text, expected):
     assert without_secrets(text) == expected
-    monkeypatch.delitem(sys.modules, "polars")
-    assert without_secrets(text) == expected
+    assert column_without_secrets(pl.Series([text])).item() == expected
 
 
 @pytest.mark.parametrize(
@@ -62,10 +60,9 @@ def test_a_secret_is_removed(text, expected, monkeypatch):
         "path=/cart status=200",
     ],
 )
-def test_a_text_without_secrets_is_kept(text, monkeypatch):
+def test_a_text_without_secrets_is_kept(text):
     assert without_secrets(text) == text
-    monkeypatch.delitem(sys.modules, "polars")
-    assert without_secrets(text) == text
+    assert column_without_secrets(pl.Series([text])).item() == text
 
 
 def test_a_column_keeps_its_order_and_its_gaps():

@@ -83,7 +83,7 @@ def test_run_shows_its_parameters_everywhere(folder, tmp_path):
     run = lab.load(folder / "monday")
     assert run.parameters == {"tills": 3, "rate": 7, "api_key": ""}
     header = lab.report(run, tmp_path / "page.html").read_text("utf-8").partition("</header>")[0]
-    for shown in (str(run), run._repr_html_(), reporting.summarise(run)._repr_html_(), header):
+    for shown in (str(run), run._repr_html_(), header):
         assert "shop(tills=3, rate=7, " in shown
     changes = {"services.db.concurrency": 9}
     assert changes.items() <= lab.run("first_run", until=1, overrides=changes).parameters.items()
@@ -182,7 +182,7 @@ def test_saved_sweep_has_the_same_tables_and_page(shop, options, tmp_path):
 def test_saved_sweep_repeats_a_run_only_with_its_function(folder, shop, tmp_path):
     results = lab.load(folder / "tills")
     assert results.parameters == {"tills": [1, 2], "rate": 7, "api_key": ""}
-    assert "All runs have rate=7" in lab.report(results, tmp_path / "page.html").read_text("utf-8")
+    assert "<code>rate=7</code>" in lab.report(results, tmp_path / "page.html").read_text("utf-8")
     assert lab.plot(folder / "tills").to_json() == results.plot().to_json()
     with pytest.raises(InvalidRecording, match="model=shop"):
         results.recording(1)

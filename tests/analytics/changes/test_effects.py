@@ -222,7 +222,7 @@ def test_wording(afters, headline, cautions):
 
 def test_table_marks_significant_cells_and_counts_only_successes_as_throughput():
     streams = contrast(USUAL, name="app"), contrast(items_with(WAITS, failed=SLOWEST))
-    web, app = wording.table(overview(*streams)).rows
+    web, app = wording.table(overview(*streams)).layout().rows
     assert app == ["app", "0 %", "550 ms", "550 ms", "1 s", "1/s"]
     assert [cell for cell in web if isinstance(cell, Strong)] == ["0 % → 20 %*", "1/s → 0.8/s*"]
 

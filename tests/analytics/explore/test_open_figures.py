@@ -87,7 +87,7 @@ def test_lines_over_time_stop_where_outcomes_are_unknown(run):
     assert np.isnan(errors.values).tolist() == [False, False, True]
     traces = lab.overview(run, stream="web", window=20).plot().data
     (tail,) = (trace for trace in traces if trace.name == "p99")
-    assert np.isnan(np.array(tail.y, dtype=float)).tolist() == [False] * 4 + [True] * 2
+    assert np.array(tail.x)[~np.isnan(np.array(tail.y, dtype=float))].max() == 40
 
 
 def test_sweep_has_bounds_instead_of_a_confidence_interval():

@@ -47,7 +47,7 @@ def test_a_run_has_numbers_unless_text_is_asked_for(tmp_path):
     assert found["percentiles"][0]["error_rate"] == errors
     assert found["clients"][0]["throughput (1/s)"] > 0
     assert found["impact"][0]["baseline_p50 (s)"] == DELAY
-    assert {"start (s)", "slope (unit/s)", "unit"} <= found["trend"][0].keys()
+    assert {"start (s)", "slope (unit/s)", "unit"} <= found["trends"][0].keys()
 
 
 def test_all_sheets_of_a_run_have_the_same_throughput(book):

@@ -185,7 +185,7 @@ def test_series_in_different_units_do_not_compete_for_the_headline():
 
 
 def test_short_windows_have_distinct_times_in_the_table():
-    table = lab.percentiles(requests([1000, 1001]), window="250ms")._card.table
+    table = lab.percentiles(requests([1000, 1001]), window="250ms")._card.table.layout()
     assert [row[1] for row in table.rows] == ["1,000 s", "1,000.25 s", "1,000.5 s", "1,000.75 s"]
 
 

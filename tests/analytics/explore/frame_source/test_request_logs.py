@@ -229,9 +229,9 @@ def test_the_headline_names_the_worst_group_and_the_rows_keep_their_order(column
 
 
 def test_whole_group_keys_are_displayed_without_decimals():
-    result = lab.percentiles(pl.DataFrame({"duration": [1], "status": [502.0]}), by="status")
-    assert "502.0" not in result.headline + str(result._card.table.layout().text(100))
-    assert list(lab.plot(result).data[0].y) == ["502"]
+    result = lab.percentiles(pl.DataFrame({"duration": [1], "status": [201.0]}), by="status")
+    assert "201.0" not in result.headline + str(result._card.table.layout().text(100))
+    assert list(lab.plot(result).data[0].y) == ["201"]
     assert result.frame["status"].dtype == pl.Float64
 
 
