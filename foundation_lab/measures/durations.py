@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 from dataclasses import dataclass
 from functools import cached_property
+from itertools import accumulate, chain, pairwise
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 import numpy as np
@@ -14,7 +15,7 @@ if TYPE_CHECKING:
 
     from foundation_lab.measures.items import Numbers
 
-_NOTHING: Final = np.empty(0)
+_UNDEFINED: Final = np.array([math.nan])
 
 
 class Batch(NamedTuple):
@@ -61,25 +62,30 @@ class Durations:
     @cached_property
     def size(self) -> Numbers:
         """The number of durations."""
-        return np.array([sum(batch.size for batch in row) for row in self.rows], dtype=int)
+        sizes = [0] * len(self.rows)
+        for place, row in enumerate(self.rows):
+            for batch in row:
+                sizes[place] += batch.size
+        return np.array(sizes, dtype=int)
 
     @property
     def mean(self) -> Numbers:
         """The arithmetic mean."""
-        totals = [_total(row, merged) for row, merged in zip(self.rows, self._sorted, strict=True)]
+        values, _, bounds = self._sorted
+        rows = zip(self.rows, pairwise(bounds), strict=True)
+        totals = [_total(row, values[first:last]) if row else 0.0 for row, (first, last) in rows]
         return np.asarray(totals / np.where(self.size, self.size, np.nan))
 
     def quantile(self, q: float) -> Numbers:
         """Return a quantile from 0 to 1, interpolated linearly as in NumPy and pandas."""
-        found, has_values = np.full(len(self.rows), np.nan), self.size > 0
-        firsts = (self.size.cumsum() - self.size)[has_values]
-        positions = q * (self.size[has_values] - 1)
-        found[has_values] = _interpolated(lambda ranks: self._at(firsts + ranks), positions)
-        return found
+        firsts, spans = self._ranks
+        return _interpolated(lambda ranks: self._at(firsts + ranks), q * spans)
 
     def count_within(self, limit: float) -> Numbers:
         """Return the number of durations that are no longer than a limit."""
-        return np.array([row.weights[row.values <= limit].sum() for row in self._sorted])
+        return np.array(
+            [sum(each.weights[each.values <= limit].sum() for each in row) for row in self.rows]
+        )
 
     def endless(self) -> Durations:
         """Return as many durations, each of infinite length."""
@@ -88,20 +94,45 @@ class Durations:
 
     def _at(self, ranks: Numbers) -> Numbers:
         """Return the values at some ranks, which count on from each row into the next."""
-        values, ends = self._end_to_end
-        return np.asarray(values[ranks if ends is None else ends.searchsorted(ranks, "right")])
+        values, ends, _ = self._sorted
+        return values.take(ranks if ends is None else ends.searchsorted(ranks, "right"))
 
     @cached_property
-    def _sorted(self) -> list[Batch]:
-        return [_merged(row) for row in self.rows]
+    def _ranks(self) -> tuple[Numbers, Numbers]:
+        """The first rank of each row, and how many follow. An empty row has that of the NaN."""
+        firsts = np.where(self.size, self.size.cumsum() - self.size, self.size.sum())
+        return firsts, np.maximum(self.size - 1, 0)
 
     @cached_property
-    def _end_to_end(self) -> tuple[Numbers, Numbers | None]:
-        """The sorted values of all rows and, with sketches, the rank at which each value ends."""
-        values = np.concatenate([_NOTHING, *(row.values for row in self._sorted)])
-        if all(row.counts is None for row in self._sorted):
-            return values, None
-        return values, np.concatenate([row.weights for row in self._sorted]).cumsum()
+    def _sorted(self) -> _Sorted:
+        batches = list(chain.from_iterable(self.rows))
+        values = np.concatenate([*[batch.values for batch in batches], _UNDEFINED])
+        if any(batch.counts is not None for batch in batches):
+            weights = np.concatenate([batch.weights for batch in batches])
+            bounds = [0, *accumulate(sum(len(each.values) for each in row) for row in self.rows)]
+            for first, last in pairwise(bounds):
+                order = first + values[first:last].argsort(kind="stable")
+                values[first:last], weights[first:last] = values[order], weights[order]
+            return _Sorted(values, weights.cumsum(), bounds)
+        bounds = [0, *self.size.cumsum().tolist()]
+        for first, last in pairwise(bounds):
+            if last - first > 1:
+                values[first:last].sort()
+        return _Sorted(values, None, bounds)
+
+
+class _Sorted(NamedTuple):
+    """The rows of `Durations` in one array, so that one step gives a quantile of them all.
+
+    Attributes:
+        values: The values of each row in ascending order, and finally a NaN.
+        ends: With sketches, the rank at which each value ends.
+        bounds: The place at which each row begins in `values`, and that of the NaN.
+    """
+
+    values: Numbers
+    ends: Numbers | None
+    bounds: list[int]
 
 
 def percentiles_of(values: Numbers, quantiles: Sequence[float]) -> list[float]:
@@ -118,23 +149,17 @@ def _interpolated(value_at: Callable[[Numbers], Numbers], positions: Numbers) ->
     ranks = positions.astype(int)
     fractions = positions - ranks
     low, high = value_at(ranks), value_at(ranks + (fractions > 0))
-    is_low = (low == high) | ((low == -math.inf) & (high < math.inf))
-    with np.errstate(invalid="ignore"):  # only infinite values give NaN, and `is_low` has those
-        return np.where(is_low, low, (high - low) * fractions + low)
+    with np.errstate(invalid="ignore"):
+        found: Numbers = (high - low) * fractions + low
+    if np.isinf(low).any():  # an infinity outweighs any neighbour, except the opposite one
+        return np.where(np.isinf(low) & (low != -high), low, found)
+    return found
 
 
-def _merged(batches: Sequence[Batch]) -> Batch:
-    """Return the values of some batches together, in ascending order."""
-    values = np.concatenate([_NOTHING, *(batch.values for batch in batches)])
-    if all(batch.counts is None for batch in batches):
-        values.sort()
-        return Batch(values)
-    order = values.argsort(kind="stable")
-    return Batch(values[order], np.concatenate([batch.weights for batch in batches])[order])
-
-
-def _total(batches: Sequence[Batch], merged: Batch) -> float:
-    if merged.counts is None:  # the sum of sorted values does not depend on their original order
-        return float(merged.values.sum())
-    sketched = [each.mean * each.size for each in batches if each.counts is not None and each.size]
-    return sum(sketched) + sum(float(each.values.sum()) for each in batches if each.counts is None)
+def _total(batches: Sequence[Batch], ascending: Numbers) -> float:
+    """Return the sum of a row, which does not depend on the original order of exact values."""
+    sketches = [each for each in batches if each.counts is not None]
+    if not sketches:
+        return float(np.add.reduce(ascending))
+    sketched = sum(each.mean * each.size for each in sketches if each.size)
+    return sketched + sum(float(each.values.sum()) for each in batches if each.counts is None)

@@ -6,13 +6,13 @@ import math
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 from itertools import pairwise
-from typing import TYPE_CHECKING, Any, Final, Literal
+from typing import TYPE_CHECKING, Any, Final, Literal, TypeAlias
 
 import numpy as np
 
 from foundation_lab.measures.metrics import METRICS, UNITS
 from foundation_lab.measures.study import Study
-from foundation_lab.measures.tally import Tally, tally_of
+from foundation_lab.measures.tally import Tally, lengths_of, tally_of
 from foundation_lab.units.values import COUNT, Bounds
 
 if TYPE_CHECKING:
@@ -23,6 +23,8 @@ if TYPE_CHECKING:
     from foundation_lab.measures.periods import Period
     from foundation_lab.measures.study import Replicate
 
+Key: TypeAlias = Literal["setting", "seed", "stream"]
+
 _INVISIBLE: Final = 1e-3
 """Bounds within this relative distance give one figure, because results show three digits."""
 
@@ -32,7 +34,7 @@ _LATENCIES_AT_ONCE: Final = 10_000_000
 
 def measure(
     study: Study,
-    *by: Literal["setting", "seed", "stream"],
+    *by: Key,
     periods: Sequence[Period] | Numbers | None = None,
     metrics: Iterable[str | Metric] = METRICS,
 ) -> Figures:
@@ -122,7 +124,7 @@ class Figures:
         columns = {name: _as_numbers(name, column) for name, column in self._values.items()}
         rows = [dict(zip(columns, row, strict=True)) for row in zip(*columns.values(), strict=True)]
         bounds: list[dict[str, Bounds]] = [{} for _ in rows]
-        for name, low in self.low.items():
+        for name, low in self.low.items() if any(self.tally.unknown.rows) else ():
             for at in np.flatnonzero(low < self.high[name]):
                 bounds[at][name] = Bounds(low.item(at), self.high[name].item(at))
         return list(map(Metrics, rows, bounds))
@@ -184,7 +186,7 @@ def _tallied(study: Study, by: Sequence[str], edges: Numbers) -> tuple[list[Any]
         names = {"setting": run.setting, "seed": run.seed}
         run_key = tuple(names[name] for name in of_runs)
         # A stream without work in one seed had no throughput there, so that seed's time counts.
-        length = np.diff(periods.clip(*run.horizon)).ravel().clip(0)
+        length = lengths_of(periods.clip(*run.horizon))
         seconds[run_key] = seconds.get(run_key, 0) + length
         for stream, work in run.streams.items():
             tallies.append(_tally(work, run, periods))
@@ -213,6 +215,9 @@ def _tally(work: Items | Tally, run: Replicate, periods: Numbers) -> Tally:
 
 def _in_parts(tally: Tally) -> Iterator[Tally]:
     parts = tally.latencies.size.cumsum() // _LATENCIES_AT_ONCE
+    if not parts.any():
+        yield tally
+        return
     for first, last in pairwise([0, *(np.flatnonzero(np.diff(parts)) + 1), len(tally)]):
         yield tally[first:last]
 
@@ -220,8 +225,10 @@ def _in_parts(tally: Tally) -> Iterator[Tally]:
 def _bounds(tally: Tally, metrics: Sequence[Metric]) -> Numbers:
     """Return the lower and the upper bounds, each with a row for each metric."""
     with np.errstate(divide="ignore", invalid="ignore"):
-        values = [[metric.value(case) for metric in metrics] for case in tally.extremes()]
-    return np.array([np.fmin.reduce(values), np.fmax.reduce(values)], dtype=float)
+        values = np.array(
+            [[one.value(case) for one in metrics] for case in tally.extremes()], float
+        )
+    return np.array([np.fmin.reduce(values), np.fmax.reduce(values)])
 
 
 def _as_numbers(name: str, column: Numbers) -> list[Any]:

@@ -15,7 +15,7 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.measures.items import Items, State
-from foundation_lab.measures.measure import Figures, Metrics, measure
+from foundation_lab.measures.measure import Figures, Key, Metrics, measure
 from foundation_lab.measures.metrics import METRICS
 from foundation_lab.measures.study import Replicate, Study
 from foundation_lab.units.values import Bounds, OpenFigure
@@ -68,15 +68,16 @@ def as_searched(work: Items) -> Items:
 
 def measure_for_search(
     study: Study,
+    *by: Key,
     periods: Sequence[Period] | Numbers | None = None,
     metrics: Collection[str] = METRICS,
 ) -> list[Metrics]:
-    """Return the metrics of all work in each period. Open ones have their value `as_searched`."""
-    rows = measure(study, periods=periods, metrics=metrics).rows
+    """Return the rows of `measure`, in which open figures have their value `as_searched`."""
+    rows = measure(study, *by, periods=periods, metrics=metrics).rows
     if not any(row.ranges for row in rows):
         return rows
     runs = list(map(_searched_run, study.runs))
-    assumed = measure(Study(runs), periods=periods, metrics=metrics).rows
+    assumed = measure(Study(runs), *by, periods=periods, metrics=metrics).rows
     return list(map(with_numbers, rows, assumed))
 
 

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
-    from collections.abc import Hashable, Mapping, Sequence
+    from collections.abc import Hashable, Iterable, Mapping, Sequence
 
     from foundation_lab.measures.items import Items
     from foundation_lab.measures.periods import Period
@@ -51,3 +51,16 @@ class Study:
     def of(cls, streams: Mapping[Any, Items | Tally], horizon: Period) -> Study:
         """Return the study of one run."""
         return cls([Replicate(streams, horizon)])
+
+    @classmethod
+    def of_parts(cls, parts: Iterable[tuple[Items, Period, Period]]) -> Study:
+        """Return a setting for each stream, given with its horizon and its own selected period.
+
+        Measuring them by setting costs far less than measuring each alone.
+        """
+        return cls(
+            [
+                Replicate({"": work}, horizon, selected, setting=place)
+                for place, (work, horizon, selected) in enumerate(parts)
+            ]
+        )

@@ -165,33 +165,40 @@ def tally_of(work: Items, horizon: Period, periods: Numbers) -> Tally:
     places = work.start.searchsorted(cuts)
     offset = places.min(initial=len(work))
     within, slices = work[offset : places.max(initial=0)], places - offset
-    unfinished = np.flatnonzero(within.is_open)  # these are few, but have most of the states
-    left = within[unfinished]
+    unfinished = within.is_open.nonzero()[0]  # these are few, but have most of the states
+    states = set(within.state[unfinished].tolist())
 
-    def left_in(*states: State) -> Numbers:
-        return np.asarray(unfinished[left.is_in(*states)])
+    def left_in(*wanted: State) -> Numbers:
+        if states.isdisjoint(wanted):
+            return unfinished[:0]
+        return np.asarray(unfinished[within[unfinished].is_in(*wanted)])
 
     def counted(chosen: Numbers) -> Numbers:
-        return _lengths(chosen.searchsorted(slices))
+        if not len(chosen):
+            return np.zeros(len(slices))
+        return lengths_of(chosen.searchsorted(slices))
 
     def durations(chosen: Numbers) -> Durations:
+        if not len(chosen):
+            return Durations([()] * len(slices))
         values, bounds = within.duration[chosen], chosen.searchsorted(slices).tolist()
         return Durations([(Batch(values[a:b]),) if b > a else () for a, b in bounds])
 
     finished, completed, in_flight = _ends_of(work, horizon, cuts)
-    failed = counted(np.flatnonzero(within.is_failed))
+    failed = counted(within.is_failed.nonzero()[0])
     failed += counted(left_in(State.LATE_FAILED, State.STUCK))
+    cut_off = left_in(State.IN_FLIGHT)
     return Tally(
-        count=_lengths(places) - counted(left_in(State.IN_FLIGHT)),
+        count=lengths_of(places) - counted(cut_off),
         failed=failed if work.has_outcomes else np.full_like(failed, np.nan),
         stuck=counted(left_in(State.STUCK)),
-        latencies=durations(np.flatnonzero(within.has_latency)),
+        latencies=durations(within.has_latency.nonzero()[0]),
         unknown=durations(left_in(State.OVERDUE, State.DRAINING)),
-        cut_off=durations(left_in(State.IN_FLIGHT)),
+        cut_off=durations(cut_off),
         finished=finished,
         completed=completed,
         in_flight=in_flight,
-        seconds=_lengths(periods.clip(*horizon)),
+        seconds=lengths_of(periods.clip(*horizon)),
     )
 
 
@@ -202,14 +209,16 @@ def _ends_of(work: Items, horizon: Period, cuts: Numbers) -> Numbers:
     # An excerpt of a run also has work that ended after its horizon, in none of its periods.
     slack = max(ROUNDING, 4 * math.ulp(horizon[1]))
     inside = np.fmin(cuts, horizon[1] - slack if work.run_goes_on else horizon[1] + slack)
-    finished = _lengths(work.sorted_ends.searchsorted(inside))
-    completed = finished - _lengths(work.sorted_failures.searchsorted(inside))
-    in_flight = work.start.searchsorted(cuts[:, 1]) - work.sorted_ends.searchsorted(inside[:, 1])
+    ended = work.sorted_ends.searchsorted(inside)
+    finished = lengths_of(ended)
+    completed = finished - lengths_of(work.sorted_failures.searchsorted(inside))
+    in_flight = work.start.searchsorted(cuts[:, 1]) - ended[:, 1]
     counts = np.array([finished, completed, in_flight])
     if not work.shows_unfinished:
         counts[2, cuts[:, 1] == np.inf] = np.nan
     return counts if work.earlier is None else counts + _ends_of(work.earlier, horizon, inside)
 
 
-def _lengths(bounds: Numbers) -> Numbers:
+def lengths_of(bounds: Numbers) -> Numbers:
+    """Return the distance from the start to the end in each row, or 0 if the end comes first."""
     return np.asarray(np.maximum(bounds[:, 1] - bounds[:, 0], 0.0))

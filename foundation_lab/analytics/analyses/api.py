@@ -261,7 +261,7 @@ def trends(
     """
     query = Query(as_names(stream), as_names(by), start, end, column, time, series=as_names(series))
     query = replace(query, kind=kind, failed=failed)
-    confirm = partial(referrals.shown_by_anomalies, data, query)
+    confirm = partial(referrals.first_shown_by_anomalies, data, query)
     return _trends.conclude(survey_of("trends", data, query, _trends.examine), confirm)
 
 

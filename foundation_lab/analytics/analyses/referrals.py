@@ -6,17 +6,19 @@ runs only if there is something to refer to, because it may have to rerun a swee
 
 from __future__ import annotations
 
+from functools import cache, partial
 from typing import TYPE_CHECKING, Any
 
 from foundation_lab.analytics.analyses.anomalies import analysis as anomalies
 from foundation_lab.analytics.analyses.trends import analysis as trends
 from foundation_lab.analytics.analyses.trends.history import ERROR_RATE
 from foundation_lab.analytics.analyses.trends.templates import Shape
-from foundation_lab.analytics.explore.dispatch import survey_of
+from foundation_lab.analytics.explore.dispatch import sources_of, survey_of
 from foundation_lab.analytics.outcomes import Outcome
+from foundation_lab.analytics.runs import Sweep
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Callable, Sequence
 
     from foundation_lab.analytics.analyses.trends.findings import Finding
     from foundation_lab.analytics.explore.query import Query
@@ -37,11 +39,11 @@ def shown_by_trends(
     return [own for own in drifting if (own.variant.phrase, own.label.name, own.drift > 0) in shown]
 
 
-def shown_by_anomalies(data: Any, query: Query, peaks: Sequence[Finding]) -> list[Finding]:
-    """Return the metrics whose outlying window `lab.anomalies` reports."""
+def first_shown_by_anomalies(data: Any, query: Query, peaks: Sequence[Finding]) -> Finding | None:
+    """Return the first metric whose outlying window `lab.anomalies` reports."""
     if not peaks:
-        return []
-    entries = anomalies.judge(survey_of("anomalies", data, query, anomalies.examine)).entries
+        return None
+    search = _search_by_name(data, query)
 
     def is_shown(peak: Finding) -> bool:
         start, end = peak.windows.edges[peak.outlier :][:2]
@@ -49,7 +51,25 @@ def shown_by_anomalies(data: Any, query: Query, peaks: Sequence[Finding]) -> lis
             (subject.variant.phrase, subject.label.name) == (peak.topic.variant, peak.topic.name)
             and (anomaly.kind == ERROR_RATE) == (peak.metric == ERROR_RATE)
             and not (anomaly.end < start or end < anomaly.start)  # times that vary by seed are NaN
-            for subject, anomaly in entries
+            for subject, anomaly in search(peak.topic.name).entries
         )
 
-    return list(filter(is_shown, peaks))
+    return next(filter(is_shown, peaks), None)
+
+
+def _search_by_name(data: Any, query: Query) -> Callable[[str], anomalies.Verdict]:
+    """Return a function that finds at least the anomalies of one subject.
+
+    A whole search is kept for `lab.anomalies` and reports. It therefore costs less if there is only
+    one subject, or if each search would rerun a sweep.
+    """
+    survey = None if isinstance(data, Sweep) else sources_of(data, query)
+    if survey is None or all(len(one.replicates[0].subjects) == 1 for one in survey.variants):
+        whole = anomalies.judge(survey_of("anomalies", data, query, anomalies.examine))
+        return lambda _: whole
+
+    @cache
+    def search(name: str) -> anomalies.Verdict:
+        return anomalies.judge(survey.mapped(partial(anomalies.examine, only=name)))
+
+    return search

@@ -85,6 +85,11 @@ def survey_of(
     return Survey(query, variants, key_column(list(data)).alias(RUN).to_frame())
 
 
+def sources_of(data: Any, query: Query) -> Survey[Source]:
+    """Return what a query, already known to be valid, selects from anything but a sweep."""
+    return survey_of("", data, query, lambda source: source)
+
+
 def _examined(analysis: str, source: Source, examine: Callable[[Source], Summary]) -> Summary:
     # A dataframe can be changed in place. So can `run.calls` and the frames of events, from which
     # groups, columns and series are read.

@@ -118,6 +118,14 @@ class Survey(Generic[Summary]):
             for label, work in variant.unfinished.items()
         ]
 
+    def mapped(self, examine: Callable[[Summary], Part]) -> Survey[Part]:
+        """Return the survey with a new summary of each run, computed from the present one."""
+        variants: list[Any] = [
+            replace(one, replicates=list(map(examine, one.replicates)))  # type: ignore[arg-type]
+            for one in self.variants
+        ]
+        return Survey(self.query, variants, self.settings, self.is_sweep, self.cautions)
+
     def by_subject(
         self, parts: Callable[[Summary], Mapping[Label, Part]]
     ) -> Iterator[tuple[Variant[Summary], Label, list[Part]]]:

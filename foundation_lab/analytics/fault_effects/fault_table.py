@@ -10,6 +10,7 @@ import math
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
+from functools import cached_property, partial
 from typing import Literal, TypeAlias
 
 from foundation_lab.analytics.fault_effects.comparison import MUCH_SLOWER, Pair
@@ -87,7 +88,7 @@ class FaultRow:
         """Whether the stream is significantly worse than its baseline."""
         return bool(self.effect.harmed)
 
-    @property
+    @cached_property
     def is_trouble(self) -> bool:
         """Whether the degradation is more than a slight delay."""
         is_slower = any(
@@ -132,7 +133,7 @@ class FaultRow:
         pair = self.effect.pair.whole
         return unfinished_in(pair.after, pair.horizons[1], self.start, self.end)
 
-    @property
+    @cached_property
     def degraded(self) -> list[str]:
         """The metrics that degraded, largest change first."""
         harmed, found = self.effect.harmed, []
@@ -179,7 +180,7 @@ def fault_rows(episodes: Sequence[Episode], compared_with: Baseline) -> list[Fau
         further = [effect for effect in episode.harmed_streams if is_derived(effect.pair.kind)]
         context = episode, compared_with, since, episodes[0].period.start
         rows, end_to_end = (
-            sorted([_row(effect, *context) for effect in effects], key=_rank, reverse=True)
+            sorted(_rows(effects, *context), key=_rank, reverse=True)
             for effects in (harms or streams or ordinary, further)
         )
         rows = (rows if harms else rows[:1]) + end_to_end
@@ -197,7 +198,7 @@ def narrowed(row: FaultRow, episode: Episode, faults: Sequence[Occurrence]) -> F
     effect = effect_within(row.effect, part.period)
     if not effect.harmed:  # only its journeys or its whole kind of work show the harm
         return replace(row, faults=part.faults)
-    return _row(effect, part, row.compared_with, row.start, part.period.start)
+    return _rows([effect], part, row.compared_with, row.start, part.period.start)[0]
 
 
 def with_recovery_of(own: FaultRow, row: FaultRow) -> FaultRow:
@@ -213,7 +214,7 @@ def with_recovery_of(own: FaultRow, row: FaultRow) -> FaultRow:
 
 def metrics_in(work: Items, horizon: tuple[float, float], start: float, end: float) -> Metrics:
     """Return the metrics of one side of a row."""
-    return measure_for_search(Study.of({"": work}, horizon), [(start, end)])[0]
+    return measure_for_search(Study.of({"": work}, horizon), periods=[(start, end)])[0]
 
 
 def new_streams(episodes: Sequence[Episode]) -> list[tuple[Kind, str, int]]:
@@ -260,31 +261,37 @@ def _harms_to_untested_streams(
             yield Effect(pair, ("rate",), back, usual, affected, pooled)
 
 
-def _row(
-    effect: Effect, episode: Episode, compared_with: Baseline, since: float, first_fault: float
-) -> FaultRow:
-    pair = effect.pair.whole
-    horizon, kind, group = pair.horizons[1], pair.kind, group_of(pair)
-    start = _start_with_interrupted_work(effect, episode.period.start, since)
-    end = _end(effect, episode, compared_with)
-    calm = start, end
-    if compared_with == "before":
-        calm = horizon[0], _start_with_interrupted_work(effect, first_fault, -math.inf)
-    if group is not None and kind.name == SESSIONS.name:
-        kind = kind._replace(noun=noun_for([group]))
-    name = _name(kind, group, episode)
-    sides = (
-        metrics_in(pair.before, horizon, *calm),
-        metrics_in(pair.after, horizon, start, end),
-    )
-    return FaultRow(
-        episode.faults, kind, group, name, start, end, compared_with, calm[1], *sides, effect
-    )
-
-
-def _name(kind: Kind, group: str | None, episode: Episode) -> str:
+def _rows(
+    effects: Sequence[Effect],
+    episode: Episode,
+    compared_with: Baseline,
+    since: float,
+    first_fault: float,
+) -> list[FaultRow]:
+    """Return the row of each effect. Their metrics are measured together."""
+    if not effects:
+        return []
     ordinary = (each.of_kind for each in episode.effects if not is_derived(each.pair.kind))
     uses = Counter(name for work in ordinary for name in work.after.groups)
+    rows, before, after = [], [], []
+    for effect in effects:
+        pair = effect.pair.whole
+        horizon, kind, group = pair.horizons[1], pair.kind, group_of(pair)
+        start = _start_with_interrupted_work(effect, episode.period.start, since)
+        calm = period = start, _end(effect, episode, compared_with)
+        if compared_with == "before":
+            calm = horizon[0], _start_with_interrupted_work(effect, first_fault, -math.inf)
+        if group is not None and kind.name == SESSIONS.name:
+            kind = kind._replace(noun=noun_for([group]))
+        stream = episode.faults, kind, group, _name(kind, group, uses)
+        rows.append(partial(FaultRow, *stream, *period, compared_with, calm[1], effect=effect))
+        before.append((pair.before, horizon, calm))
+        after.append((pair.after, horizon, period))
+    sides = measure_for_search(Study.of_parts([*before, *after]), "setting")
+    return [row(sides[place], sides[len(rows) + place]) for place, row in enumerate(rows)]
+
+
+def _name(kind: Kind, group: str | None, uses: Counter[str]) -> str:
     if is_derived(kind):
         return derived_name(kind, group, uses)
     name = f"all {kind.plural}" if group is None else group

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from functools import cache
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import numpy as np
@@ -19,7 +18,7 @@ from foundation_lab.recording.events import Events
 from foundation_lab.recording.texts.redaction import shown_error, shown_errors
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+    from collections.abc import Collection, Iterator, Mapping, Sequence
 
     from foundation_lab.analytics.explore.source import Source
     from foundation_lab.analytics.explore.subjects import Label, Subject
@@ -35,6 +34,9 @@ _AFTER_THE_RUN: Final = {
 }
 
 _START: Final = pl.col("time") - pl.col("duration").fill_null(0)
+
+_PLACE: Final = "__place"
+"""A column with the position of each row's stream among the subjects."""
 
 
 class Failures(NamedTuple):
@@ -93,18 +95,24 @@ def stream_tracks(
 
     Without the code for the `run`, as of a dataframe, a window offers only its slowest id.
     """
-    rows_by_group = cache(_rows_by_group)
-    for subject in source.subjects:
-        rows, work = _finished_rows(subject, rows_by_group), subject.all_work
-        in_flight, peak = np.full(len(edges) - 1, np.nan), None
+    failures: dict[int, list[Failures]] = defaultdict(list)
+    slowest: dict[int, dict[int, Request]] = defaultdict(dict)
+    for rows in _finished_rows(source.subjects):
+        for place, *figures in _errors(rows, source).iter_rows():
+            failures[place].append(Failures(*figures))
+        for place, window, request in _slowest(rows, edges, run):
+            slowest[place][window] = request
+
+    for place, subject in enumerate(source.subjects):
+        work, in_flight, peak = subject.all_work, np.full(len(edges) - 1, np.nan), None
         has_durations = not len(work) or not np.isnan(work.duration).all()
         if has_durations and not work.lacks_earlier:
             # Work from before the period may still be in flight.
             parts = [work, *filter(None, [work.earlier])]
             in_flight = np.sum([_mean_in_flight(part, edges) for part in parts], axis=0)
             peak = _peak(parts, source.scope.period)
-        failures = _failures(subject, rows, source.data) if subject.label.has_outcomes else []
-        details = Details(failures, peak, _slowest(rows, edges, run), subject.label)
+        own = [*_after_the_run(subject), *failures[place]]
+        details = Details(own, peak, slowest[place], subject.label)
         windows = {"in_flight": in_flight.tolist()}
         yield Track(STREAM, subject.label.name, {}, windows, limits.of_stream(subject), details)
 
@@ -126,60 +134,68 @@ def _peak(parts: Sequence[Items], period: tuple[float, float]) -> tuple[int, flo
     return int(counts.max()), float(times[counts.argmax()])
 
 
-def _rows_by_group(work: Work) -> Mapping[tuple[object, ...], pl.DataFrame]:
-    rows = work.timings_with("error", "correlation_id").with_columns(
-        pl.lit(work.kind.name).alias(KIND)
-    )
-    return defaultdict(rows.clear, rows.partition_by("group", as_dict=True))
+def _finished_rows(subjects: Sequence[Subject]) -> Iterator[pl.DataFrame]:
+    """Yield the finished work that started in the period, with its errors, ids and `_PLACE`.
+
+    The streams of one kind share a frame, so that one query serves them all.
+    """
+    periods: dict[Work, list[tuple[int, str, float, float]]] = defaultdict(list)
+    for place, subject in enumerate(subjects):
+        stream, starts = subject.stream, subject.work.start
+        if stream is None or stream.is_pooled:
+            rows = subject.load_rows().with_columns(pl.lit(place).alias(_PLACE))
+            yield rows if "error" in rows.columns else rows.with_columns(error=None)
+        elif len(starts):
+            own = place, stream.group, starts[0] - ROUNDING, starts[-1] + ROUNDING
+            periods[stream.work].append(own)
+    for work, streams in periods.items():
+        rows = work.timings_with("error", "correlation_id").with_columns(
+            pl.col("group").cast(pl.String), pl.lit(work.kind.name).alias(KIND), start=_START
+        )
+        wanted = pl.DataFrame(streams, [_PLACE, "group", "first", "last"], orient="row")
+        rows = rows.join(wanted, "group", maintain_order="left")
+        yield rows.filter(pl.col("start").is_between("first", "last"))
 
 
-def _finished_rows(
-    subject: Subject,
-    rows_by_group: Callable[[Work], Mapping[tuple[object, ...], pl.DataFrame]],
-) -> pl.DataFrame:
-    """Return the finished work that started in the period, with its errors and ids."""
-    stream = subject.stream
-    if stream is None or stream.is_pooled:
-        rows = subject.load_rows()
-        return rows if "error" in rows.columns else rows.with_columns(error=None)
-    rows = rows_by_group(stream.work)[stream.group,].with_columns(start=_START)
-    starts = subject.work.start
-    first, last = (starts[0], starts[-1]) if len(starts) else (np.inf, np.inf)
-    return rows.filter(pl.col("start").is_between(first - ROUNDING, last + ROUNDING))
-
-
-def _failures(subject: Subject, rows: pl.DataFrame, data: object) -> list[Failures]:
-    work, found = subject.work, []
-    for state, error in _AFTER_THE_RUN.items():
+def _after_the_run(subject: Subject) -> Iterator[Failures]:
+    work = subject.work
+    for state, error in _AFTER_THE_RUN.items() if subject.label.has_outcomes else ():
         if len(starts := work.start[work.is_in(state)]):
-            found.append(Failures(error, len(starts), float(starts[0]), float(starts[-1])))
-    if not work.failures:
-        return found
-    failed = rows.filter(pl.col("outcome").cast(pl.String).ne_missing("ok"))
+            yield Failures(error, len(starts), float(starts[0]), float(starts[-1]))
+
+
+def _errors(rows: pl.DataFrame, source: Source) -> pl.DataFrame:
+    """Return the `_PLACE` of a stream and the fields of `Failures`, for each of its errors."""
+    subjects = {place: source.subjects[place] for place in rows[_PLACE].unique()}
+    failing = [at for at, one in subjects.items() if one.label.has_outcomes and one.work.failures]
+    if not failing:
+        return pl.DataFrame()
+    outcome = pl.col("outcome").cast(pl.String)
+    failed = rows.filter(outcome.ne_missing("ok"), pl.col(_PLACE).is_in(failing))
     errors = failed["error"].cast(pl.String)
-    if isinstance(data, Events):  # a message may quote a secret
-        errors = shown_errors(errors, data.facts)
+    if isinstance(source.data, Events):  # a message may quote a secret
+        errors = shown_errors(errors, source.data.facts)
     else:
         errors = errors.map_elements(shown_error, pl.String)
-    name = pl.coalesce(errors, pl.col("outcome").cast(pl.String), pl.lit("error")).alias("error")
-    by_error = failed.group_by(name).agg(pl.len(), first=pl.min("time"), last=pl.max("time"))
-    return [*found, *map(Failures._make, by_error.iter_rows())]
+    name = pl.coalesce(errors, outcome, pl.lit("error")).alias("error")
+    return failed.group_by(_PLACE, name).agg(pl.len(), first=pl.min("time"), last=pl.max("time"))
 
 
-def _slowest(rows: pl.DataFrame, edges: Numbers, run: Code | None) -> dict[int, Request]:
+def _slowest(
+    rows: pl.DataFrame, edges: Numbers, run: Code | None
+) -> Iterator[tuple[int, int, Request]]:
+    """Yield the `_PLACE` of a stream and the number of a window, with its slowest success."""
     if "correlation_id" not in rows.columns:
-        return {}
+        return
     timed = rows.filter(pl.col("duration").is_not_null(), outcome="ok")
     window = pl.Series("window", (edges[1:-1] - ROUNDING).searchsorted(timed["start"], "right"))
     found = (
         timed.with_columns(window)
         .sort("duration", maintain_order=True)
-        .unique("window", keep="last")
+        .unique([_PLACE, "window"], keep="last")
     )
-    requests = {}
-    ids = found.select("window", "correlation_id").rows()
-    for (number, id_), arguments in zip(ids, tooltips_of(found), strict=False):
+    ids = found.select(_PLACE, "window", "correlation_id").rows()
+    for (place, number, id_), arguments in zip(ids, tooltips_of(found), strict=False):
         if id_ is not None:
             code = f"{run.imports}{run.expression}.plot({arguments})" if run else f"request={id_!r}"
-            requests[number] = Request(str(id_), code)
-    return requests
+            yield place, number, Request(str(id_), code)

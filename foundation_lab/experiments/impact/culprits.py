@@ -13,7 +13,6 @@ from typing import TYPE_CHECKING
 from foundation_lab.analytics.fault_effects.degradation import TOLERANCE
 from foundation_lab.analytics.fault_effects.episodes import overlapping
 from foundation_lab.analytics.fault_effects.fault_table import (
-    fault_rows,
     group_of,
     metrics_in,
     narrowed,
@@ -30,23 +29,24 @@ if TYPE_CHECKING:
 class Culprits:
     """Attributes joint rows, given their episodes and what each fault `added` to the others."""
 
-    def __init__(self, episodes: Sequence[Episode], added: Sequence[Episode]) -> None:
+    def __init__(
+        self, episodes: Sequence[Episode], added: Iterable[tuple[Episode, Sequence[FaultRow]]]
+    ) -> None:
         self._episodes = {episode.faults: episode for episode in episodes}
-        self._effects = {
-            frozenset(one.faults): [
-                *(row.effect for row in fault_rows([one], "other faults")),
-                *one.of_pairs,
-                *one.end_to_end,
-            ]
-            for one in added
-        }
+        self._effects: dict[frozenset[Occurrence], dict[tuple[str, str | None], Effect]] = {}
+        for one, rows in added:
+            effects = [*(row.effect for row in rows), *one.of_pairs, *one.end_to_end]
+            # The first effect on each stream counts.
+            self._effects[frozenset(one.faults)] = {
+                (each.pair.kind.name, group_of(each.pair.whole)): each for each in reversed(effects)
+            }
 
     def row_for(self, row: FaultRow) -> FaultRow:
         """Return a row with only the faults that harm its stream, and with their interval."""
-        if not row.is_harmed or len(self._effects) == 1:
+        if not row.is_harmed or len(self._effects) <= 1:
             return row
         on_stream = {
-            faults.intersection(row.faults): _effect_on(row, effects)
+            faults.intersection(row.faults): effects.get((row.kind.name, row.group))
             for faults, effects in self._effects.items()
             if not faults.isdisjoint(row.faults)
         }
@@ -73,14 +73,6 @@ def _is_masked(faults: frozenset[Occurrence], every: Iterable[frozenset[Occurren
     groups = overlapping(fault for other in every if other != faults for fault in other)
     spans = [(group[0].start, max(fault.end for fault in group)) for group in groups]
     return all(any(a <= one.start and one.end <= b for a, b in spans) for one in faults)
-
-
-def _effect_on(row: FaultRow, effects: Sequence[Effect]) -> Effect | None:
-    """Return the first of some effects that concerns a row's stream."""
-    wanted = row.kind.name, row.group
-    return next(
-        (one for one in effects if (one.pair.kind.name, group_of(one.pair.whole)) == wanted), None
-    )
 
 
 def _share_of(row: FaultRow, culprit: Effect) -> float:

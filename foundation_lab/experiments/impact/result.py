@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, Final
 import polars as pl
 
 from foundation_lab.analytics.fault_effects.counterfactual import Finding
-from foundation_lab.analytics.fault_effects.episodes import Occurrence
+from foundation_lab.analytics.fault_effects.episodes import Episode, Occurrence
 from foundation_lab.analytics.fault_effects.fault_table import (
     FaultRow,
     fault_rows,
@@ -157,7 +157,7 @@ class Impact(Result):
     def _attributed(self) -> list[tuple[FaultRow, FaultRow]]:
         """Each row for the faults together, with its version for those that harm its stream."""
         joint = [finding.episode for finding in self.episodes]
-        culprits = Culprits(joint, [effect.finding.episode for effect in self._effects])
+        culprits = Culprits(joint, self._added)
         return [(row, culprits.row_for(row)) for row in fault_rows(joint, "no faults")]
 
     @property
@@ -166,10 +166,15 @@ class Impact(Result):
         return with_violations([*joint, *self._added_rows], self._violations)
 
     @cached_property
-    def _added_rows(self) -> list[FaultRow]:
+    def _added(self) -> list[tuple[Episode, list[FaultRow]]]:
+        """What each fault adds to the others, if there are any others."""
         added = [effect.finding.episode for effect in self._effects if len(self._effects) > 1]
-        inseparable = (each for each in added if each.faults not in self._joint_faults)
-        return [row for each in inseparable for row in fault_rows([each], "other faults")]
+        return [(each, fault_rows([each], "other faults")) for each in added]
+
+    @property
+    def _added_rows(self) -> list[FaultRow]:
+        inseparable = (rows for each, rows in self._added if each.faults not in self._joint_faults)
+        return [row for rows in inseparable for row in rows]
 
     @cached_property
     def _shown_rows(self) -> list[FaultRow]:

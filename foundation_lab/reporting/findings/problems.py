@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections import Counter
+from collections import Counter, defaultdict
 from typing import TYPE_CHECKING, Final, Literal, NamedTuple, TypeAlias
 
 import numpy as np
@@ -20,7 +20,9 @@ from foundation_lab.analytics.streams.ledger import items_of
 from foundation_lab.analytics.streams.streams import streams_of
 from foundation_lab.measures.backlog import SMALLEST_BACKLOG
 from foundation_lab.measures.items import ROUNDING, Items, State
-from foundation_lab.measures.measure import Metrics, measure_stream
+from foundation_lab.measures.measure import Metrics, measure
+from foundation_lab.measures.open_figures import as_searched
+from foundation_lab.measures.study import Study
 from foundation_lab.recording.work.custom_events import outermost_work
 from foundation_lab.recording.work.kinds import (
     AGENT_MESSAGES,
@@ -37,9 +39,7 @@ from foundation_lab.recording.work.rows import unread_queues
 from foundation_lab.reporting.findings.requests import USUAL_FAILURES
 
 if TYPE_CHECKING:
-    from collections.abc import Container, Iterator
-
-    from numpy.typing import NDArray
+    from collections.abc import Container, Iterable, Iterator, Sequence
 
     from foundation_lab.analytics.streams.streams import Stream
     from foundation_lab.recording.recording import Recording
@@ -121,8 +121,9 @@ def timed_work(evidence: Evidence) -> list[Work]:
 def kinds_in_fault_table(evidence: Evidence) -> set[str]:
     """Return the kinds of work for which the fault table accounts for nearly all failures."""
     shown = {row.kind.name for row in evidence.faults.rows if row.is_harmed and row.metrics.failed}
-    for stream in streams_of(evidence.recording) if shown else ():
-        if _outside_faults(evidence, stream).failed > USUAL_FAILURES * len(stream.items):
+    streams = streams_of(evidence.recording) if shown else []
+    for stream, (metrics, _) in zip(streams, _outside_faults(evidence, streams), strict=True):
+        if metrics.failed > USUAL_FAILURES * len(stream.items):
             shown.discard(stream.kind.name)
     return shown
 
@@ -146,7 +147,7 @@ def _losses(evidence: Evidence) -> Iterator[Problem]:
     can_fail.update(outermost_work(evidence.recording))
     can_hang = {work.kind.name for work in timed_work(evidence)} - {SESSIONS.name}
     streams = streams_of(evidence.recording) if can_hang or len(evidence.requests) else []
-    counted = [(stream, *_background(evidence, stream)) for stream in streams]
+    counted = list(_background(evidence, streams))
     failed, totals = Counter[str](), Counter[str]()
     for stream, metrics, _ in counted:
         failed[stream.kind.name] += metrics.failed - metrics.stuck
@@ -162,43 +163,56 @@ def _losses(evidence: Evidence) -> Iterator[Problem]:
             yield Problem("failed", kind, stream.group, errors, total, scope=scope)
 
 
-def _background(evidence: Evidence, stream: Stream) -> tuple[Metrics, Scope]:
-    """Return a stream's metrics in the rerun if it loses work there, or else outside the faults."""
-    rerun, own = evidence.faults.counterfactual, _outside_faults(evidence, stream)
-    if rerun is not None and stream.kind.name in rerun.ledger.items:
-        work = rerun.ledger.items[stream.kind.name].of_group(stream.group)
-        usual = _losses_in(work, evidence.recording, rerun.ledger.horizon)
-        if usual.stuck or (usual.error_rate > USUAL_FAILURES and not own.stuck):
-            return usual, "rerun"
-    is_whole = not _is_in_fault_table(evidence, stream).any()
-    return own, "run" if is_whole else "outside the faults"
+def _background(
+    evidence: Evidence, streams: Sequence[Stream]
+) -> Iterator[tuple[Stream, Metrics, Scope]]:
+    """Yield a stream's metrics in the rerun if it loses work there, or else outside the faults."""
+    in_rerun: dict[int, Metrics] = {}
+    if streams and (rerun := evidence.faults.counterfactual):
+        work = {
+            place: rerun.ledger.items[stream.kind.name].of_group(stream.group)
+            for place, stream in enumerate(streams)
+            if stream.kind.name in rerun.ledger.items
+        }
+        losses = _losses_in(work.values(), evidence.recording, rerun.ledger.horizon)
+        in_rerun = dict(zip(work, losses, strict=True))
+    for place, (own, scope) in enumerate(_outside_faults(evidence, streams)):
+        usual = in_rerun.get(place)
+        if usual and (usual.stuck or (usual.error_rate > USUAL_FAILURES and not own.stuck)):
+            yield streams[place], usual, "rerun"
+        else:
+            yield streams[place], own, scope
 
 
-def _outside_faults(evidence: Evidence, stream: Stream) -> Metrics:
-    run = evidence.recording
-    return _losses_in(stream.items[~_is_in_fault_table(evidence, stream)], run, run.horizon)
+def _outside_faults(evidence: Evidence, streams: Sequence[Stream]) -> list[tuple[Metrics, Scope]]:
+    """Return the metrics of the work that no row of the fault table shows, for each stream."""
+    run, periods = evidence.recording, defaultdict(list)
+    for row in evidence.faults.rows if streams else ():
+        if row.is_harmed:
+            end = np.inf if row.end >= run.horizon[1] else row.end
+            periods[row.kind.name, row.group].append((row.start, end))
+    outside, scopes = [], list[Scope]()
+    for stream in streams:
+        starts, kind = stream.items.start + ROUNDING, stream.kind.name
+        is_shown = np.zeros(len(starts), dtype=bool)
+        for period in (*periods[kind, None], *periods[kind, stream.group]):
+            is_shown[slice(*starts.searchsorted(period))] = True
+        outside.append(stream.items[~is_shown])
+        scopes.append("outside the faults" if is_shown.any() else "run")
+    return list(zip(_losses_in(outside, run, run.horizon), scopes, strict=True))
 
 
-def _is_in_fault_table(evidence: Evidence, stream: Stream) -> NDArray[np.bool_]:
-    starts, horizon = stream.items.start + ROUNDING, evidence.recording.horizon
-    is_shown = np.zeros(len(starts), dtype=bool)
-    for row in evidence.faults.rows:
-        is_of_stream = row.kind.name == stream.kind.name and row.group in {None, stream.group}
-        if row.is_harmed and is_of_stream:
-            end = np.inf if row.end >= horizon[1] else row.end
-            is_shown[slice(*starts.searchsorted([row.start, end]))] = True
-    return is_shown
-
-
-def _losses_in(work: Items, run: Recording, horizon: tuple[float, float]) -> Metrics:
-    """Return the metrics with overdue work as `stuck`, which is reported as never finished.
+def _losses_in(
+    streams: Iterable[Items], run: Recording, horizon: tuple[float, float]
+) -> list[Metrics]:
+    """Return the failures with overdue work as `stuck`, which is reported as never finished.
 
     Like the tables beside the findings, they exclude the warm-up.
     """
-    work = work.with_state(work.is_in(State.OVERDUE), State.STUCK)
-    work = work.with_state(work.is_in(State.DRAINING), State.IN_FLIGHT)
+    study = Study.of(dict(enumerate(map(as_searched, streams))), horizon)
     start = -np.inf if run.facts.warm_up is None else run.facts.warm_up
-    return measure_stream(work, horizon, start)
+    metrics = "count", "failed", "stuck", "error_rate"
+    return measure(study, "stream", periods=[(start, np.inf)], metrics=metrics).rows
 
 
 def _held_up(work: Work) -> Iterator[Problem]:

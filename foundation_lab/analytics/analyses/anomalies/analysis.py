@@ -212,14 +212,16 @@ class Verdict(NamedTuple):
         return len(starts), gap if np.quantile(np.abs(gaps - gap), 0.75) <= _REGULAR * gap else None
 
 
-def examine(source: Source) -> Summary:
-    """Search each subject in one run for anomalies."""
+def examine(source: Source, only: str | None = None) -> Summary:
+    """Search each subject in one run for anomalies, or `only` one, but just as strictly."""
     source.require_times()
     horizon, backdrop, count = source.scope.period, source.scope.backdrop, len(source.subjects)
     found: dict[Label, Findings] = {}
     pools: dict[Label, list[tuple[Subject, Calls]]] = {}
     for route, subject in enumerate(source.subjects):
         label = subject.label
+        if only not in {None, label.name}:
+            continue
         if not label.noun or not (
             label.quantity in DURATIONS or is_low_normal(label.quantity, label.unit)
         ):

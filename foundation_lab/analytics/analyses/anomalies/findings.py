@@ -132,7 +132,7 @@ class Timeline(NamedTuple):
         fixed = np.array([horizon, *((each.start, each.end) for each in anomalies)]).ravel()
         is_apart = np.abs(regular[:, None] - fixed).min(axis=1) > step / 2
         edges = np.union1d(regular[is_apart], fixed) if step else np.array(horizon)
-        rows = measure_for_search(Study([run]), windows_between(edges), _PLOTTED)
+        rows = measure_for_search(Study([run]), periods=windows_between(edges), metrics=_PLOTTED)
         return cls(edges, {name: np.array([row.values[name] for row in rows]) for name in _PLOTTED})
 
     def is_one_overload(self, burst: Anomaly, main: Anomaly) -> bool:
@@ -198,7 +198,7 @@ def period_of(run: Replicate) -> Interval:
 
 def measure_inside(run: Replicate, start: float, end: float) -> Metrics:
     """Return the metrics of a run in an interval."""
-    return measure_for_search(Study([run]), [(start, end)])[0]
+    return measure_for_search(Study([run]), periods=[(start, end)])[0]
 
 
 def measure_outside(run: Replicate, intervals: Sequence[Interval]) -> Metrics:

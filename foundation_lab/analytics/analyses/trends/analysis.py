@@ -57,11 +57,11 @@ def examine(source: Source) -> dict[Label, History]:
 
 
 def conclude(
-    survey: Survey[dict[Label, History]], confirm: Callable[[list[Finding]], list[Finding]]
+    survey: Survey[dict[Label, History]], confirm: Callable[[list[Finding]], Finding | None]
 ) -> Analysis:
     """Return a row for each subject and each error rate that changed, largest change first.
 
-    `confirm` keeps the findings whose outlier `lab.anomalies` reports.
+    `confirm` picks the first finding whose outlier `lab.anomalies` reports.
     """
     subjects, trends = list(survey.by_subject(dict)), judge(survey)
     rows, curves = [], []
@@ -81,7 +81,7 @@ def conclude(
     # With a heavy tail, one window is far above the others by chance. So a peak needs a test that
     # confirms it, or a fault at that time.
     confirmed = confirm(trends.outliers)
-    peaks = confirmed or [found for found in trends.outliers if found.peaks_during_fault]
+    peaks = [confirmed] if confirmed else [one for one in trends.outliers if one.peaks_during_fault]
     return survey.result(
         "trends",
         headline,

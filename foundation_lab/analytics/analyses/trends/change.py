@@ -3,14 +3,15 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
+from itertools import compress
 from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias
 
 import numpy as np
 
 from foundation_lab.analytics.analyses.trends.templates import SHORTEST, WINDOWS, Shape, spans_of
 from foundation_lab.analytics.stats.floats import without_mean
-from foundation_lab.measures.durations import percentiles_of
+from foundation_lab.measures.durations import Batch, Durations
 
 if TYPE_CHECKING:
     from foundation_lab.analytics.analyses.trends.fitting import Fit
@@ -74,22 +75,32 @@ def raised_ending(
     """
     known = np.flatnonzero(np.isfinite(windows.values))
     values, floors = windows.values[known], floors[known]
-    # The lowest value from each window on; a rise must keep even that high.
-    least_values, least_floors = (
-        np.minimum.accumulate(own[::-1])[::-1] for own in (values, floors)
-    )
-    values, floors = np.abs(values), np.abs(floors)
-    for first in range(max(len(known) // 5, SHORTEST), len(known)):
-        if 2 * first <= len(known):
-            is_raised = least_floors[first] > 2 * percentiles_of(floors[:first], [0.25])[0]
-        else:
-            is_raised = least_values[first] > OUTLIER * percentiles_of(values[:first], [0.9])[0]
-        if is_raised:
-            span = known[first], known[-1] + 1
-            start, end = windows.edges[list(span)].tolist()
-            baseline, value = measure((0, span[0])), measure(span)
-            return Change(Shape.STEP, start, end, baseline, value) if value > baseline else None
-    return None
+    firsts = range(max(len(known) // 5, SHORTEST), len(known))
+    early = [first for first in firsts if 2 * first <= len(known)]
+    raised = [
+        *_raised_from(floors, early, factor=2, quantile=0.25),
+        *_raised_from(values, firsts[len(early) :], factor=OUTLIER, quantile=0.9),
+    ]
+    if not raised:
+        return None
+    span = known[raised[0]], known[-1] + 1
+    start, end = windows.edges[list(span)].tolist()
+    baseline, value = measure((0, span[0])), measure(span)
+    return Change(Shape.STEP, start, end, baseline, value) if value > baseline else None
+
+
+def _raised_from(
+    values: Numbers, firsts: Sequence[int], *, factor: float, quantile: float
+) -> list[int]:
+    """Return the `firsts` from which all values exceed a multiple of a quantile of those before."""
+    least, sizes = np.minimum.accumulate(values[::-1])[::-1], np.abs(values)
+    # No quantile is below the minimum, which usually rules out every candidate.
+    is_possible = least > factor * np.fmin.accumulate(sizes)
+    firsts = [first for first in firsts if is_possible[first]]
+    if not firsts:
+        return []
+    usual = Durations([(Batch(sizes[:first]),) for first in firsts]).quantile(quantile)
+    return list(compress(firsts, least[firsts] > factor * usual))
 
 
 def change_of(fit: Fit | None, windows: Windows, measure: Callable[[Span], float]) -> Change:

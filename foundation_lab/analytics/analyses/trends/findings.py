@@ -20,6 +20,7 @@ from foundation_lab.analytics.analyses.trends.history import ERROR_RATE, History
 from foundation_lab.analytics.analyses.trends.templates import Shape
 from foundation_lab.analytics.outcomes import Outcome, is_large_change, is_large_change_of_share
 from foundation_lab.analytics.stats.excursions import OF_LOGARITHMS
+from foundation_lab.analytics.stats.short_arrays import quantiles_of
 from foundation_lab.analytics.streams.backlog import Backlog
 from foundation_lab.analytics.streams.significance import TAIL_LEAD, change_size, mean_effect
 from foundation_lab.analytics.streams.unfinished import Unfinished
@@ -173,8 +174,8 @@ class Finding(NamedTuple):
         values, fit = self.windows.values, self.change.fit
         if self.p_value is None or self.change.shape in {Shape.STEP, Shape.TEMPORARY}:
             return None
-        place = int(np.nanargmax(values))
-        usual = np.nanquantile(np.abs(values), 0.9) if fit is None else np.nanmax(fit.levels)
+        place, known = int(np.nanargmax(values)), values[~np.isnan(values)]
+        usual = np.nanmax(fit.levels) if fit else quantiles_of(np.abs(known), [0.9])[0]
         count = sum(seed.tracks[self.metric].signal.counts[0, place] for seed in self.seeds)
         if self.metric == ERROR_RATE and values[place] * count < _FEWEST_FAILURES:
             return None
