@@ -31,6 +31,7 @@ from foundation_lab.charts.drawing.chart import Chart
 from foundation_lab.errors import warn
 from foundation_lab.recording import dataframes
 from foundation_lab.recording.ids import full_id
+from foundation_lab.recording.in_code import code_for
 from foundation_lab.recording.overview import text_of_sample_rate
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.work.kinds import REQUESTS, main_work
@@ -157,7 +158,9 @@ def _of_anything(
     about = about_of(result) or About()
     if isinstance(result, Recording):
         is_whole = (column, by, time) == (None, None, "time")
-        result, about = _of_run(result, series, _names(by), is_whole=is_whole)
+        run = result
+        result, about = _of_run(run, series, _names(by), is_whole=is_whole)
+        about = replace(about, parts={**about.parts, "run": code_for(run)})
     elif not dataframes.is_frame(result):
         refuse_several(result)
         raise TypeError(

@@ -9,10 +9,10 @@ from foundation_lab.charts import palette
 from foundation_lab.charts.drawing.canvas import Canvas
 from foundation_lab.charts.drawing.chart import Axis, RunTime
 from foundation_lab.charts.drawing.marks import Line, Request
+from foundation_lab.charts.drawing.timeline import Timeline
 from foundation_lab.charts.page.graphic import graphic_of
 from foundation_lab.charts.shapes.dots import Column, Dots, dots
 from foundation_lab.charts.shapes.grid import Row, Strips, grid
-from foundation_lab.charts.shapes.time import time_of
 from foundation_lab.documents.blocks import Figure, Section
 from foundation_lab.documents.page import render
 from foundation_lab.units.clock import Clock
@@ -40,7 +40,7 @@ def strips():
     values = np.arange(1, 21).repeat(10).reshape(20, 10).astype(float)
     panels = [Strips(f"load {n}", PER_SECOND, NAMES, range(0, 101, 10), values) for n in range(5)]
     write = Formatter(CLOCK)
-    return grid("Strips", time_of(write, (0, 100)), (0, 100), [Row("streams", panels)], write)
+    return grid("Strips", Timeline(write.clock, (0, 100)), [Row("streams", panels)])
 
 
 def estimates():

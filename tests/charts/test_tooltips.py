@@ -6,7 +6,7 @@ import pytest
 from foundation_lab.charts.drawing.canvas import Canvas
 from foundation_lab.charts.drawing.chart import Axis, RunTime
 from foundation_lab.charts.drawing.labels import split_at_difference
-from foundation_lab.charts.drawing.marks import Bars, Heat, Intervals, Line, Points, Request, Steps
+from foundation_lab.charts.drawing.marks import Bars, Heat, Intervals, Line, Points, Steps
 from foundation_lab.charts.page.graphic import graphic_of
 from foundation_lab.charts.palette import BLUE, RED
 from foundation_lab.charts.plotly.figure import chart_of, figure_of
@@ -53,11 +53,6 @@ def test_stacked_bars_have_their_own_lengths_and_the_unit_of_their_axis():
     ]
 
 
-def test_line_with_two_corners_for_each_window_has_one_tooltip_for_each():
-    line = Line("errors", [0, 5, 5, 10], [0.1, 0.1, 0.5, 0.5], unit="share")
-    assert tooltips(chart(line)) == [["0–5 s", "errors: 10 %"], ["5–10 s", "errors: 50 %"]]
-
-
 def test_times_are_on_the_clock_of_the_run():
     x = Axis(range=(0, 600), time=RunTime(Clock.of("2026-03-02T12:00:00", 600), 0, 600))
     assert tooltips(chart(Line("a", [60, 300], [1, 2]), x=x))[1] == ["12:05:00", "a: 2"]
@@ -93,13 +88,6 @@ def test_many_points_have_few_tooltips_and_each_is_a_real_point(kind):
     assert len(found) <= 200
     assert ["7.77 s", "a: 500"] in found
     assert sum(text == "a: 500" for _, text in found) == 1
-
-
-def test_thinning_keeps_each_request_with_its_point():
-    requests = [Request(f"r{n}", f"show('r{n}')") for n in range(100)]
-    points = Points("a", np.arange(100) / 10, np.arange(100) ** 2, requests=requests)
-    (mark,) = chart(points, most_points=10).marks
-    assert [each.id for each in mark.requests] == [f"r{round(10 * x)}" for x in mark.x]
 
 
 def test_edited_figure_keeps_its_headings_its_tooltips_and_its_linked_zoom():

@@ -9,7 +9,9 @@ import pytest
 
 import foundation_lab as fl
 from foundation_lab import lab
-from foundation_lab.charts.drawing.canvas import MAX_POINTS
+from foundation_lab.charts.page.graphic import graphic_of
+from foundation_lab.charts.plotly.figure import chart_of
+from foundation_lab.charts.shapes.thinning import MAX_POINTS
 from tests.analytics import kinds
 from tests.analytics.overview.models import depot_run
 
@@ -65,6 +67,15 @@ def test_each_point_has_the_id_of_its_request_and_each_failure_a_mark(name):
     assert figure.layout.xaxis.title.text.endswith("end")
 
 
+def test_dots_in_a_page_pin_code_that_runs_as_pasted():
+    run = probes(ARRIVALS["few"])
+    data = graphic_of(chart_of(run.plot())).data
+    pinned = [each for track in data["tracks"][0] for each in track["requests"].values()]
+    assert {key for key, _ in pinned} == set(run.requests["correlation_id"])
+    key, around = pinned[0]
+    exec(key.join(data["lists"][around]), {})
+
+
 def test_a_sample_keeps_a_rare_failure():
     sim = fl.Simulation(1)
     db = fl.Backend(sim, "db", concurrency=400, service_time=0.01)
@@ -105,12 +116,15 @@ def test_failures_of_the_streams_that_have_no_panel_are_counted():
 def test_points_of_several_streams_have_their_own_ids():
     run = depot_run()
     ends = dict(run.requests.select("correlation_id", "time").rows())
+    figure = run.plot()
+    headings = [each.text for each in figure.layout.annotations]
     for client in ("orders", "lookups"):
-        (trace,) = run.plot().select_traces({"name": f"requests of {client}"})
+        trace = next(figure.select_traces(row=1 + headings.index(f"{client} requests")))
         assert [ends[each["request"]] for each, *_ in points(trace)] == pytest.approx(trace.x)
 
 
 def test_a_dot_between_pauses_has_its_id_too():
     run = probes(fl.timestamps([*np.arange(1, 3, 0.1), 500, *np.arange(999, 1000, 0.2)]), 1001)
-    _, alone = run.plot().data
-    assert [each["request"] for each, *_ in points(alone)] == [run.requests["correlation_id"][20]]
+    (line,) = run.plot().data
+    (alone,) = (each["request"] for each, x, _ in points(line) if 400 < x < 600)
+    assert alone == run.requests["correlation_id"][20]

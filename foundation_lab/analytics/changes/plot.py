@@ -18,11 +18,12 @@ from foundation_lab.analytics.changes.wording import panel_title, unit_of
 from foundation_lab.charts.drawing.canvas import empty_chart
 from foundation_lab.charts.drawing.chart import Axis
 from foundation_lab.charts.drawing.incidents import faults_of
-from foundation_lab.charts.drawing.timeline import TimeColumn
+from foundation_lab.charts.drawing.timeline import Timeline
 from foundation_lab.charts.palette import BLACK, BLUE, GREY, RED
 from foundation_lab.charts.shapes.curves import Curve, Panel, Span
 from foundation_lab.charts.shapes.lines import BANDS, lines
 from foundation_lab.prose import plain
+from foundation_lab.units.clock import Clock
 from foundation_lab.units.formatting import plural
 
 if TYPE_CHECKING:
@@ -58,7 +59,7 @@ def _of_findings(result: Changes) -> Chart:
     if not shown:
         return empty_chart(_TITLE, result.sentences[0])
     in_model_time, blocks = shown[0].in_model_time, len(shown[0].blocks)
-    clock = TimeColumn(pl.Series([0.0]), in_model_time=in_model_time)
+    clock = Timeline(Clock(), in_model_time=in_model_time)
     clock.axis = replace(clock.axis, from_zero=True)
     has_one_clock = all(each.blocks["time"].count() for each in shown)
     if not has_one_clock:
@@ -75,7 +76,7 @@ def _of_findings(result: Changes) -> Chart:
             panel = replace(panel, curves=curves, spans=[Span(blocks / 2, blocks)])
         panels.append(panel)
     notes = [] if changed else ["no group changed by more than it varies over time"]
-    return lines(_TITLE, clock, panels, notes=notes, dated_by="end", in_model_time=in_model_time)
+    return lines(_TITLE, clock, panels, notes=notes, dated_by="end")
 
 
 def _of_simulations(result: Changes, found: Overview) -> Chart:
@@ -102,18 +103,11 @@ def _of_simulations(result: Changes, found: Overview) -> Chart:
     span = pl.Series([time for run in found.backdrops for time in run.horizon], dtype=pl.Float64)
     backdrops: list[Backdrop | None] = [*found.backdrops] or [None]
     runs = [
-        TimeColumn(span, in_model_time=write.in_model_time, backdrop=run, unit=write.clock._unit)
+        Timeline.around(span, write.clock, run, in_model_time=write.in_model_time)
         for run in backdrops
     ]
     runs[-1].axis = replace(runs[-1].axis, from_zero=True)
-    chart = lines(
-        _TITLE,
-        runs[-1],
-        [panel for _, panel in panels],
-        notes=notes,
-        dated_by="start",
-        in_model_time=write.in_model_time,
-    )
+    chart = lines(_TITLE, runs[-1], [panel for _, panel in panels], notes=notes, dated_by="start")
     return _with_faults_of(runs[0], chart)
 
 
@@ -121,7 +115,7 @@ def _subject(move: Move) -> tuple[object, ...]:
     return move.row.setting, move.row.name, move.row.period, move.metric
 
 
-def _with_faults_of(before: TimeColumn, chart: Chart) -> Chart:
+def _with_faults_of(before: Timeline, chart: Chart) -> Chart:
     """Return a chart of the later run that also has the faults of the earlier one."""
     earlier, _ = faults_of(before)
     faults = [*chart.faults, *(fault for fault in earlier if fault not in chart.faults)]

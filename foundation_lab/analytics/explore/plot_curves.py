@@ -6,14 +6,16 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
 import numpy as np
+import polars as pl
 
 from foundation_lab.analytics.explore.wording.phrases import column_label
 from foundation_lab.charts import palette
+from foundation_lab.charts.drawing.timeline import Timeline
 from foundation_lab.charts.shapes import curves as shapes
 from foundation_lab.charts.shapes.lines import BANDS, MOST_PANELS, lines
-from foundation_lab.charts.shapes.time import time_of
 from foundation_lab.errors import UnknownName
 from foundation_lab.prose import plain
+from foundation_lab.recording.dates import dates
 from foundation_lab.recording.objectives.names import is_same_key
 
 if TYPE_CHECKING:
@@ -78,13 +80,14 @@ def window_chart(data: PlotData, names: Sequence[str]) -> Chart:
 def _chart(data: PlotData, panels: Sequence[shapes.Panel], most_panels: int) -> Chart:
     times = np.concatenate([data.scope.period, *(curve.times for curve in data.curves)])
     has_bands = any(curve.band and np.isfinite(curve.band).any() for curve in data.curves)
+    write = data.scope.write
+    ends = dates(pl.Series([times.min(), times.max()]), write.clock)
     return lines(
         data.title,
-        time_of(data.scope.write, (times.min(), times.max()), data.scope.backdrop),
+        Timeline.around(ends, write.clock, data.scope.backdrop, in_model_time=write.in_model_time),
         panels,
         notes=[BANDS] if has_bands else [],
         dated_by="start" if data.quantity else "",  # the samples of a series have no duration
-        in_model_time=data.scope.write.in_model_time,
         plural="runs or settings",
         most_panels=most_panels,
     )

@@ -8,9 +8,9 @@ import numpy as np
 
 from foundation_lab.analytics.overview.kinds import KINDS, RESOURCE, STREAM, noun_of
 from foundation_lab.charts import palette
+from foundation_lab.charts.drawing.timeline import Timeline
 from foundation_lab.charts.shapes.curves import Curve, Limit, Panel, Span
 from foundation_lab.charts.shapes.grid import Lane, Row, Strips, grid
-from foundation_lab.charts.shapes.time import time_of
 from foundation_lab.measures.open_figures import GAPS, without_open
 from foundation_lab.prose import plain
 from foundation_lab.recording.work.kinds import OBSERVED
@@ -53,9 +53,10 @@ def chart_of(runs: Runs, title: str) -> Chart:
         for name, pairs in runs.by_name(kind).items():
             panels = [_panel(runs, pairs, plot, faults) for plot in KINDS[kind].plots]
             rows.append(Row(name if kind == STREAM else f"{name} ({noun_of(kind)})", panels))
-    time = time_of(runs.write, runs.period, runs.every[0].scope.backdrop)
+    write, backdrop = runs.write, runs.every[0].scope.backdrop
+    time = Timeline(write.clock, runs.period, backdrop, in_model_time=write.in_model_time)
     notes = list(_notes(runs, has_heat_maps=bool(in_heat_maps)))
-    return grid(title, time, runs.period, rows, runs.write, notes=notes)
+    return grid(title, time, rows, notes=notes)
 
 
 def _kinds_in_heat_maps(runs: Runs) -> set[str]:

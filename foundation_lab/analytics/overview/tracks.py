@@ -12,7 +12,7 @@ from foundation_lab.analytics.named_series.grid import Grid
 from foundation_lab.analytics.overview.kinds import STREAM
 from foundation_lab.analytics.overview.limits import Limit, Limits
 from foundation_lab.charts.drawing.marks import Request
-from foundation_lab.charts.request_ids import KIND, tooltips_of
+from foundation_lab.charts.request_ids import KIND, requests_of
 from foundation_lab.measures.items import ROUNDING, State
 from foundation_lab.recording.events import Events
 from foundation_lab.recording.texts.redaction import shown_error, shown_errors
@@ -194,8 +194,7 @@ def _slowest(
         .sort("duration", maintain_order=True)
         .unique([_PLACE, "window"], keep="last")
     )
-    ids = found.select(_PLACE, "window", "correlation_id").rows()
-    for (place, number, id_), arguments in zip(ids, tooltips_of(found), strict=False):
-        if id_ is not None:
-            code = f"{run.imports}{run.expression}.plot({arguments})" if run else f"request={id_!r}"
-            yield place, number, Request(str(id_), code)
+    places = found.select(_PLACE, "window").rows()
+    for (place, number), request in zip(places, requests_of(found, run), strict=False):
+        if request is not None:
+            yield place, number, request

@@ -9,13 +9,14 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.charts.drawing.texts import as_title, shortened
-from foundation_lab.charts.drawing.timeline import TimeColumn
+from foundation_lab.charts.drawing.timeline import Timeline
 from foundation_lab.charts.palette import BLUE, RED
 from foundation_lab.charts.shapes.curves import Curve, Panel
 from foundation_lab.charts.shapes.lines import MOST_PANELS, lines
 from foundation_lab.charts.shapes.scale import floats
 from foundation_lab.recording.work.kinds import kind_of_rows
 from foundation_lab.telemetry.call_parts import OUTCOMES
+from foundation_lab.units.clock import clock_in
 from foundation_lab.units.formatting import count_text, duration_text
 from foundation_lab.units.values import NUMBER, SECONDS
 
@@ -72,7 +73,6 @@ def column_lines(rows: pl.DataFrame, about: About, columns: Sequence[str]) -> Ch
         ", ".join(columns),
         time_of_frame(rows[about.time], about),
         panels,
-        in_model_time=about.in_model_time,
         plural="groups" if about.groups else "columns",
     )
 
@@ -107,19 +107,13 @@ def values(rows: pl.DataFrame, about: About) -> Chart:
         finding=_failed_and_slowest(rows, about) if has_durations else "",
         notes=notes,
         dated_by=_MOMENTS.get(about.time, "") if is_work else "",
-        in_model_time=about.in_model_time,
     )
 
 
-def time_of_frame(times: pl.Series, about: About) -> TimeColumn:
+def time_of_frame(times: pl.Series, about: About) -> Timeline:
     """Return the axis for a column of times. If they are those of a run, it shows its faults."""
-    return TimeColumn(
-        times,
-        in_model_time=about.in_model_time,
-        backdrop=about.backdrop,
-        start=about.start,
-        unit=about.shown_unit,
-    )
+    clock = clock_in(about.shown_unit, about.start, 0)
+    return Timeline.around(times, clock, about.backdrop, in_model_time=about.in_model_time)
 
 
 def unit_of_column(about: About, column: str) -> str:
@@ -165,13 +159,13 @@ def has_fixed_interval(times: Numbers) -> bool:
 def _observations(rows: pl.DataFrame, about: About) -> list[Curve]:
     """Return samples as a line, and single events, such as requests, as a cloud of dots."""
     rows = rows.sort(about.time, maintain_order=True)
-    has_failed = _have_failed(rows)
+    has_failed, run = _have_failed(rows), about.parts.get("run")
 
     def cloud(name: str, own: pl.DataFrame, y: Numbers, colour: str) -> Curve:
-        return Curve(name, own[about.time], y, kind="points", colour=colour, work=own)
+        return Curve(name, own[about.time], y, kind="points", colour=colour, work=own, run=run)
 
     if len(rows) <= _MOST_JOINED or has_fixed_interval(floats(rows[about.time])):
-        usual = replace(sampled("", rows, about.time, about.column), colour=BLUE)
+        usual = replace(sampled("", rows, about.time, about.column), colour=BLUE, run=run)
     else:
         others = rows.filter(~has_failed)
         usual = cloud("", others, floats(others[about.column]), BLUE)

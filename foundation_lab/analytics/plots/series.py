@@ -96,7 +96,6 @@ def heat_map(cells: pl.DataFrame, about: About) -> Chart:
         panels,
         about.column or "value",
         unit_of_column(about, about.column),
-        in_model_time=about.in_model_time,
     )
 
 

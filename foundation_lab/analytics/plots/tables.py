@@ -12,7 +12,6 @@ from foundation_lab.analytics.named_series.windows import round_window
 from foundation_lab.analytics.plots import utilisation
 from foundation_lab.analytics.plots.columns import groups_of, time_of_frame, unit_of_column
 from foundation_lab.analytics.usage.history import OF_SIMPY
-from foundation_lab.charts.drawing.canvas import MAX_POINTS
 from foundation_lab.charts.drawing.texts import LONGEST_TOOLTIP, call_name, some_names
 from foundation_lab.charts.palette import BLUE, GREEN, GREY, ORANGE, OUTCOME_COLOURS, RED, SKY
 from foundation_lab.charts.shapes import curves
@@ -20,6 +19,7 @@ from foundation_lab.charts.shapes.bars import Bars, Panel, bars
 from foundation_lab.charts.shapes.dots import Column, Dots, dots
 from foundation_lab.charts.shapes.lanes import moments
 from foundation_lab.charts.shapes.lines import lines
+from foundation_lab.charts.shapes.thinning import MAX_POINTS
 from foundation_lab.telemetry.event import event_text
 from foundation_lab.telemetry.store_facts import QUEUE
 from foundation_lab.units.formatting import window_text
@@ -54,7 +54,7 @@ def resource_usage(usage: pl.DataFrame, about: About) -> Chart:
         keys = [name for name in ("run", "resource") if name in usage.columns]
         time = time_of_frame(usage["time"], replace(about, in_model_time=in_model_time))
         rows = usage.with_columns(name=pl.concat_str(keys, separator=", "))
-        return utilisation.over_time(rows, time, in_model_time=in_model_time)
+        return utilisation.over_time(rows, time)
     waits = [
         Bars("mean wait", usage["mean_wait"], SKY),
         Bars("p95 wait", usage["p95_wait"], ORANGE),

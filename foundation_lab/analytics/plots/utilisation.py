@@ -10,18 +10,17 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.analytics.frames import require_recording
+from foundation_lab.analytics.plots.windows import Windows
 from foundation_lab.analytics.usage.history import Array
 from foundation_lab.analytics.usage.reading import Usage
 from foundation_lab.charts.drawing.canvas import empty_chart
 from foundation_lab.charts.drawing.chart import Chart
 from foundation_lab.charts.drawing.texts import shortened
-from foundation_lab.charts.drawing.timeline import TimeColumn, Timeline
+from foundation_lab.charts.drawing.timeline import Timeline
 from foundation_lab.charts.shapes.curves import Curve, Panel
 from foundation_lab.charts.shapes.lines import lines
 from foundation_lab.charts.shapes.scale import floats
-from foundation_lab.charts.shapes.time import Time
 from foundation_lab.recording.events import Events
-from foundation_lab.recording.time_units import has_unknown_unit
 from foundation_lab.units.formatting import model_time_text
 from foundation_lab.units.values import NUMBER, SECONDS, SHARE
 
@@ -81,13 +80,9 @@ def _chart(
     used = np.flatnonzero((figures["requests"] > 0) | (figures["mean_level"] > 0))
     if not len(used) or usage.last <= usage.first:
         return empty_chart(_TITLE, "No service or resource with slots was used in this recording.")
-    timeline, in_model_time = (
-        Timeline(recording, wall_clock=wall_clock),
-        has_unknown_unit(recording),
-    )
-    window = timeline.window(window)
-    edges = usage.edges(window)
-    notes = [f"means in windows of {model_time_text(window, in_model_time=in_model_time)}"]
+    timeline = Timeline.of(recording, wall_clock=wall_clock)
+    shown = Windows(timeline, window)
+    edges, notes = usage.edges(shown.grid.length), [f"means {shown.note}"]
     chosen = used[_most_loaded(notes, figures["mean_queue"][used], figures["utilisation"][used])]
     windows = usage.in_windows_by_role(edges, chosen)
     metrics = [name for name in _PANELS if has_all_panels or (windows[name].round(9) > 0).any()]
@@ -100,17 +95,16 @@ def _chart(
         name=pl.Series(np.repeat(names, len(edges) - 1)),
         time=np.tile((edges[:-1] + edges[1:]) / 2, len(names)),
     )
-    time = TimeColumn(rows["time"], in_model_time=True) if in_model_time else timeline
-    return _lines(rows, names, time, metrics, notes, in_model_time=in_model_time)
+    return _lines(rows, names, timeline, metrics, notes)
 
 
-def over_time(rows: pl.DataFrame, time: Time, *, in_model_time: bool) -> Chart:
+def over_time(rows: pl.DataFrame, time: Timeline) -> Chart:
     """Return the chart of `resource_usage` with windows, whose rows have a `name`."""
     notes: list[str] = []
     means = rows.group_by("name", maintain_order=True).agg(pl.mean("mean_queue", "utilisation"))
     chosen = _most_loaded(notes, floats(means["mean_queue"]), floats(means["utilisation"]))
     names = means["name"].gather(chosen).to_list()
-    return _lines(rows.sort("time"), names, time, [*_PANELS], notes, in_model_time=in_model_time)
+    return _lines(rows.sort("time"), names, time, [*_PANELS], notes)
 
 
 def _most_loaded(notes: list[str], queues: Array, utilisations: Array) -> Array:
@@ -123,11 +117,9 @@ def _most_loaded(notes: list[str], queues: Array, utilisations: Array) -> Array:
 def _lines(
     rows: pl.DataFrame,
     names: Sequence[str],
-    time: Time,
+    time: Timeline,
     metrics: Sequence[str],
     notes: Sequence[str],
-    *,
-    in_model_time: bool,
 ) -> Chart:
     parts = {name: rows.filter(name=name) for name in names}
     panels = []
@@ -138,6 +130,6 @@ def _lines(
     waits = {name: np.nan_to_num(floats(own["mean_wait"])).max() for name, own in parts.items()}
     longest, finding = max(waits, key=waits.__getitem__), ""
     if waits[longest]:
-        wait = model_time_text(waits[longest], in_model_time=in_model_time, unit="model units")
+        wait = model_time_text(waits[longest], in_model_time=time.in_model_time, unit="model units")
         finding = f"The wait in the queue of {shortened(longest)} peaked at a mean of {wait}"
-    return lines(_TITLE, time, panels, finding=finding, notes=notes, in_model_time=in_model_time)
+    return lines(_TITLE, time, panels, finding=finding, notes=notes)

@@ -2,24 +2,58 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Any, Final
 
 import numpy as np
 
 from foundation_lab.analytics.named_series.grid import Grid
+from foundation_lab.charts.drawing.scales import round_step
+from foundation_lab.charts.shapes.curves import Curve
+from foundation_lab.measures.items import Items
+from foundation_lab.telemetry.call_parts import OUTCOMES
+from foundation_lab.units.formatting import model_time_text, nice_width
+from foundation_lab.units.quantities import seconds
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
+    from datetime import timedelta
+
+    import polars as pl
 
     from foundation_lab.charts.drawing.timeline import Timeline
+    from foundation_lab.measures.items import Numbers
     from foundation_lab.measures.measure import Figures
 
 _LOWER_BOUNDS: Final = "where work was still unfinished, the lines are lower bounds or have gaps"
 
 
-def grid_of(timeline: Timeline, width: float) -> Grid:
-    """Return the windows of a time axis."""
-    return Grid.over(timeline.begin, timeline.begin + timeline.span, width)
+_MOST_WINDOWS: Final = 1_500
+
+
+class Windows:
+    """Windows of a given or a round length that cover a time axis."""
+
+    def __init__(self, timeline: Timeline, length: float | str | timedelta | None = None) -> None:
+        self.timeline = timeline
+        end = timeline.begin + timeline.span
+        self.grid = Grid.over(timeline.begin, end, _checked(timeline, length))
+        text = model_time_text(self.grid.length, in_model_time=timeline.in_model_time)
+        self.note = f"in windows of {text}"
+
+    def curve(self, name: str, values: Any, **options: Any) -> Curve:
+        """Return a curve with a value for each window."""
+        return Curve(name, self.grid.edges[:-1], values, ends=self.grid.edges[1:], **options)
+
+    def rate(self, name: str, times: pl.Series, **options: Any) -> Curve:
+        """Return how many of some times lie in each window, per second."""
+        return self.curve(name, self.grid.rates(times.to_numpy())[0], **options)
+
+    def finished_by_outcome(self, rows: pl.DataFrame) -> dict[str, Numbers]:
+        """Return how many rows of work ended in each window, for each outcome that occurs."""
+        parts = rows.select("time", "duration", "outcome").partition_by("outcome", as_dict=True)
+        streams = {name: Items.of_rows(parts[name,]) for name in OUTCOMES if (name,) in parts}
+        counts = self.grid.by_stream(self.grid.measure(streams, "finished")["finished"])
+        return dict(zip(streams, counts, strict=True))
 
 
 def notes_on_bounds(measured: Iterable[Figures]) -> list[str]:
@@ -30,3 +64,17 @@ def notes_on_bounds(measured: Iterable[Figures]) -> list[str]:
         for name, low in figures.low.items()
     )
     return [_LOWER_BOUNDS] if is_bound else []
+
+
+def _checked(timeline: Timeline, given: float | str | timedelta | None) -> float:
+    """Return the seconds of a window; by default a round number for 48 to 120 windows."""
+    span = timeline.span
+    if given is None:
+        return round_step(span, 120) if timeline.clock._unit else nice_width(span)
+    length = seconds(given, "window")
+    if not length > 0 or span / length > _MOST_WINDOWS:
+        raise ValueError(
+            f"window={length!r} must divide {span:g} s into 1 to {_MOST_WINDOWS} windows. "
+            f"Use at least {nice_width(span, _MOST_WINDOWS):g}."
+        )
+    return length

@@ -19,7 +19,6 @@ from foundation_lab.charts.drawing.chart import (
 from foundation_lab.charts.drawing.incidents import alerts_of, faults_of
 from foundation_lab.charts.drawing.labels import row_labels
 from foundation_lab.charts.drawing.marks import (
-    Bars,
     Guide,
     Heat,
     Label,
@@ -31,15 +30,10 @@ from foundation_lab.charts.drawing.marks import (
     Share,
 )
 from foundation_lab.charts.drawing.texts import shortened
-from foundation_lab.charts.drawing.thinning import thinned
-from foundation_lab.charts.drawing.time_units import in_own_units
-from foundation_lab.charts.drawing.timeline import TimeColumn, Timeline
+from foundation_lab.charts.drawing.timeline import Timeline
 from foundation_lab.charts.palette import SOFT
 from foundation_lab.recording.overview import sample_text
 from foundation_lab.units.formatting import count_text
-
-MAX_POINTS: Final = 2_000
-"""The largest number of points in a mark: about two for each pixel of a chart's width."""
 
 _SURROUNDINGS: Final = 170
 """The height in pixels of the title, the horizontal axis and the legend."""
@@ -58,13 +52,11 @@ class Canvas:
 
     Args:
         title: The title of the chart.
-        x: The horizontal axis, which the panels share. With the `Timeline` of a recording, the
-            chart shows the recording's faults and alerts; with a `TimeColumn` of a run, its faults.
+        x: The horizontal axis, which the panels share. A `Timeline` brings its faults and alerts.
         y: The vertical axis of each panel.
         headings: The heading of each panel; by default there is one panel without a heading.
         panel_height: The height of a panel in pixels.
         gap: The room between two panels in pixels.
-        most_points: The largest number of points in a mark; None for all points.
 
     Attributes:
         finding: What the data say, as the title of a picture.
@@ -80,22 +72,20 @@ class Canvas:
     def __init__(
         self,
         title: str,
-        x: Axis | Timeline | TimeColumn = _PLAIN_AXIS,
+        x: Axis | Timeline = _PLAIN_AXIS,
         y: Axis = _PLAIN_AXIS,
         *,
         headings: Sequence[str] = ("",),
         panel_height: int = 260,
         gap: int = 45,
-        most_points: int | None = MAX_POINTS,
     ) -> None:
         self.finding = ""
         self.notes: list[str] = []
         self._title = title
         self._time = None if isinstance(x, Axis) else x
-        self._timeline = x if isinstance(x, Timeline) else None
-        if self._timeline and (sample := sample_text(self._timeline.recording.facts)):
+        run = self._time and self._time.recording
+        if run is not None and (sample := sample_text(run.facts)):
             self.notes.append(sample)
-        self._most_points = most_points
         self._height = panel_height * len(headings) + _SURROUNDINGS
         self._marks: list[Mark] = []
         self._guides: list[Guide] = []
@@ -112,14 +102,7 @@ class Canvas:
         self._panels[panel] = replace(old, x=x or old.x, y=y or old.y)
 
     def add(self, mark: Mark) -> None:
-        """Add a mark. Of too many points, those that keep its shape remain, and a note says so.
-
-        Marks with the same name share one entry in the legend.
-        """
-        if self._most_points is not None:
-            mark, note = thinned(mark, self._most_points, by_time=self._timeline is not None)
-            if note and note not in self.notes:
-                self.notes.append(note)
+        """Add a mark. Marks with the same name share one entry in the legend."""
         if isinstance(mark, Line) and len(mark.x) == 1 and mark.marker is None:
             mark = replace(mark, marker=Marker())  # a line with one point is invisible
         is_listed = any(each.in_legend and each.name == mark.name for each in self._marks)
@@ -140,13 +123,7 @@ class Canvas:
         has_joint_tooltip: bool = False,
         margins: Margins = USUAL_MARGINS,
     ) -> Chart:
-        """Return the chart, with faults and alerts if `incidents`; `Chart` explains the rest.
-
-        Raises:
-            ValueError: A mark has names on an axis of numbers.
-        """
-        for mark in self._marks:
-            _require_fitting_axes(mark, self._panels[mark.panel])
+        """Return the chart, with faults and alerts if `incidents`; `Chart` explains the rest."""
         chart = Chart(
             title=self._title,
             finding=self.finding,
@@ -159,11 +136,10 @@ class Canvas:
             height=self._height,
             margins=margins,
         )
-        chart = in_own_units(chart)
         if self._time is None or not incidents:
             return chart
         faults, fault_notes = faults_of(self._time)
-        alerts, alert_notes = ([], []) if self._timeline is None else alerts_of(self._timeline)
+        alerts, alert_notes = alerts_of(self._time)
         notes = (*chart.notes, *fault_notes, *alert_notes)
         return replace(chart, faults=faults, alerts=alerts, notes=notes)
 
@@ -194,21 +170,28 @@ def empty_chart(title: str, message: str) -> Chart:
     )
 
 
-def _require_fitting_axes(mark: Mark, panel: Panel) -> None:
-    """Refuse names on an axis of numbers, where plotly would draw nothing without an error."""
-    if isinstance(mark, Bars):
-        placed = [(mark.places, panel.y if mark.is_horizontal else panel.x)]
-    elif isinstance(mark, Series | Heat):
-        placed = [(mark.x, panel.x), (mark.y, panel.y)]
-    else:
-        placed = [(mark.x, panel.x)]
-    for values, axis in placed:
-        first = next((each for each in values if each is not None), None)
-        if isinstance(first, str) and axis.scale in {"linear", "log"}:
-            raise ValueError(
-                f"The mark {mark.name!r} has the categorical value {str(first)!r} on a numeric "
-                f"axis. Use Axis({axis.title!r}, scale='category')."
-            )
+def stacked(upper: Chart, lower: Chart, gap: int = 110) -> Chart:
+    """Return a chart with the panels and marks of another one `gap` pixels below its own."""
+    high, low = (one.height - one.margins.top - one.margins.bottom for one in (upper, lower))
+
+    def moved(chart: Chart, pixels: int, above: int) -> list[Panel]:
+        edges = (pixels * np.array([one.upward for one in chart.panels]) + above) / (
+            high + gap + low
+        )
+        return [
+            replace(one, upward=tuple(at))
+            for one, at in zip(chart.panels, edges.tolist(), strict=True)
+        ]
+
+    marks = [replace(mark, panel=mark.panel + len(upper.panels)) for mark in lower.marks]
+    return replace(
+        upper,
+        panels=[*moved(upper, high, gap + low), *moved(lower, low, 0)],
+        marks=[*upper.marks, *marks],
+        bars=lower.bars,
+        has_joint_tooltip=False,
+        height=upper.height + gap + low,
+    )
 
 
 def _extents(count: int, gap: float) -> list[tuple[float, float]]:

@@ -18,7 +18,6 @@ if TYPE_CHECKING:
 
     from foundation_lab.charts.drawing.marks import Guide, Mark, Value
     from foundation_lab.units.clock import Clock
-    from foundation_lab.units.formatting import Unit
 
 ScaleName: TypeAlias = Literal["linear", "log", "date", "category"]
 Arrangement: TypeAlias = Literal["stack", "group", "overlay"]
@@ -54,8 +53,6 @@ class Axis:
         is_fixed: Whether zooming leaves the axis as it is.
         time: The part of a run that `range` spans. A page labels such axes by the run's clock,
             and links their zoom.
-        drawn_in: The unit of time in the title of a horizontal axis, if its values are still
-            seconds. `Canvas.finish` converts them.
         dated_by: For an axis of time, whether work is drawn at its ``start`` or at its ``end``.
     """
 
@@ -75,7 +72,6 @@ class Axis:
     is_labelled: bool = True
     is_fixed: bool = False
     time: RunTime | None = None
-    drawn_in: Unit | None = None
     dated_by: str = ""
 
     @property

@@ -36,7 +36,7 @@ if TYPE_CHECKING:
 
     from foundation_lab.charts.drawing.chart import Chart
     from foundation_lab.charts.drawing.marks import Symbol, Value
-    from foundation_lab.charts.drawing.timeline import TimeColumn, Timeline
+    from foundation_lab.charts.drawing.timeline import Timeline
 
 MANY_BANDS: Final = 60
 """The number of faults above which occurrences close to each other are drawn as one band."""
@@ -66,13 +66,13 @@ _MARKER_SIZE: Final = 11
 _MARKER_ROWS: Final = 3
 
 
-def faults_of(time: Timeline | TimeColumn) -> tuple[list[Fault], list[str]]:
+def faults_of(time: Timeline) -> tuple[list[Fault], list[str]]:
     """Return the faults within a time axis by their start, and notes on those that are left out."""
     first, last = time.axis.range
     if time.backdrop is None or not time.backdrop.injected or first is None:
         return [], []
     every = fault_spans(time.backdrop)
-    is_within = (time.of_seconds(every["start"]) <= last) & (time.of_seconds(every["end"]) >= first)
+    is_within = (time.at(every["start"]) <= last) & (time.at(every["end"]) >= first)
     spans = bands = every.filter(pl.Series(is_within))
     notes = []
     if spans.height > MANY_BANDS:
@@ -84,12 +84,14 @@ def faults_of(time: Timeline | TimeColumn) -> tuple[list[Fault], list[str]]:
     if longest.height < bands.height:
         notes.append(f"the longest {longest.height} of {bands.height:,} faults")
     shown = longest.sort("start", maintain_order=True)
-    starts, ends = (np.clip(time.of_seconds(shown[end]), first, last) for end in ("start", "end"))
+    starts, ends = (np.clip(time.at(shown[end]), first, last) for end in ("start", "end"))
     return list(map(Fault, shown["kind"], shown["service"], starts, ends)), notes
 
 
 def alerts_of(timeline: Timeline) -> tuple[list[Alert], list[str]]:
     """Return the alerts for a chart, and notes on those that it leaves out."""
+    if timeline.recording is None:
+        return [], []
     spans = alert_spans(timeline.recording)
     alerts = []
     for row in spans.head(MAX_ALERTS).iter_rows(named=True):

@@ -258,10 +258,7 @@ class Label(_Guide):
 
 @dataclass(frozen=True)
 class Arrow(_Guide):
-    """A line from `start` to `end` that leaves `gaps` of some pixels at the two ends.
-
-    The `text` stands to the right of the start.
-    """
+    """A line from `start` to `end` that leaves `gaps` of some pixels at the two ends."""
 
     start: Position
     end: Position
@@ -270,7 +267,6 @@ class Arrow(_Guide):
     width: float = 1
     has_head: bool = True
     gaps: tuple[float, float] = (0, 0)
-    text: str = ""
 
 
 Guide: TypeAlias = Box | Rule | Label | Arrow

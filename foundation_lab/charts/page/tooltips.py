@@ -178,25 +178,15 @@ class _Curve(NamedTuple):
 
 def _curve(placed: Placed, x: Ruler, y: Ruler) -> _Curve:
     mark, shares, values = placed.mark, x.scale.shares(placed.xs).round(_DIGITS), placed.ys
-    points = np.arange(shares.shape[1])
     left = right = shares[0]
     if isinstance(mark, Bars):
         values = np.array([mark.lengths], dtype=float)
         left, right = shares
     elif isinstance(mark, Steps):
         right = np.append(left[1:], left[-1:])
-    elif _has_corners(left, values[0]):
-        points, left, right = points[::2], left[::2], left[1::2]
     known = np.flatnonzero(np.isfinite(left + right))
     order = known[np.argsort(left[known], kind="stable")]
-    return _Curve(mark, left[order], right[order], points[order], values, y)
-
-
-def _has_corners(xs: Numbers, ys: Numbers) -> bool:
-    """Return whether a line is made of level pieces that adjoin, such as one for each window."""
-    if len(xs) % 2 or not np.array_equal(xs[1:-1:2], xs[2::2]):
-        return False
-    return np.array_equal(ys[::2], ys[1::2], equal_nan=True)
+    return _Curve(mark, left[order], right[order], order, values, y)
 
 
 def _joint_track(curves: Sequence[_Curve], x: Ruler) -> Track:

@@ -364,8 +364,6 @@ def _axis(axis: Axis) -> Attributes:
         options |= {"tickmode": "array", "tickvals": _values(axis.ticks, axis)}
     if axis.tick_labels:
         options["ticktext"] = [escaped(each) for each in axis.tick_labels]
-    if axis.step is not None:
-        options["dtick"] = axis.step
     if axis.most_ticks is not None:  # such a panel is narrow, and has no room for slanted labels
         options |= {"nticks": axis.most_ticks, "tickangle": 0, "tickfont": {"size": 10}}
     return options | _number_formats(axis) | _visibility(axis)
@@ -459,13 +457,12 @@ def _label(text: Label) -> Attributes:
 def _arrow(arrow: Arrow, chart: Chart) -> Attributes:
     annotation = _point(arrow.end, arrow.panel, chart)
     start = _point(arrow.start, arrow.panel, chart)
-    # plotly places the start either on an axis, or some pixels from the end.
-    for side, pixels in (("x", arrow.start.right), ("y", -arrow.start.up)):
-        on_axis = {f"a{side}": start[side], f"a{side}ref": start[f"{side}ref"]}
-        annotation |= {f"a{side}": pixels} if pixels else on_axis
     return annotation | {
-        "text": escaped(arrow.text),
-        "xanchor": "left" if arrow.text else None,
+        "ax": start["x"],
+        "axref": start["xref"],
+        "ay": start["y"],
+        "ayref": start["yref"],
+        "text": "",
         "arrowcolor": arrow.colour,
         "arrowwidth": arrow.width,
         "arrowhead": 2 if arrow.has_head else 0,

@@ -39,6 +39,7 @@ class Bars(NamedTuple):
         lengths: The length of each bar.
         rows: The row of each bar, counted from 0 at the top. By default, each row has one.
         starts: Where each bar begins, if not at 0. Such a bar is labelled with its length.
+        labels: The text behind each bar.
     """
 
     name: str
@@ -46,6 +47,7 @@ class Bars(NamedTuple):
     colour: str = BLUE
     rows: Sequence[int] | None = None
     starts: Data | None = None
+    labels: Sequence[str] = ()
 
 
 class Panel(NamedTuple):
@@ -120,6 +122,7 @@ def bars(
                 panel=number,
                 unit=scale.symbol,
                 in_legend=bool(one.name),
+                labels=one.labels[: len(lengths)],
             )
             if one.starts is not None:
                 mark = replace(mark, starts=scale.at(one.starts)[is_shown], labels=texts)
@@ -141,7 +144,6 @@ def histograms(
         headings=[histogram.heading for histogram in shown],
         panel_height=panel_height(len(shown)) + _GAP // 2,
         gap=_GAP + 10,
-        most_points=None,
     )
     canvas.notes += notes
     for panel, histogram in enumerate(shown):

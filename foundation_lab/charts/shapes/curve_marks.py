@@ -7,19 +7,16 @@ from typing import TYPE_CHECKING, Any, Final
 
 import numpy as np
 
-from foundation_lab.charts.drawing.canvas import MAX_POINTS
 from foundation_lab.charts.drawing.labels import labels_of
 from foundation_lab.charts.drawing.marks import Band, Bars, Intervals, Line, Marker, Points, Steps
 from foundation_lab.charts.drawing.texts import LONGEST_NAME, LONGEST_TITLE, shortened
-from foundation_lab.charts.drawing.thinning import shape_of
 from foundation_lab.charts.palette import BLACK, SERIES_COLOURS, translucent
-from foundation_lab.charts.request_ids import tooltips_of
+from foundation_lab.charts.request_ids import requests_of
 from foundation_lab.charts.shapes.scale import finite, first, floats
+from foundation_lab.charts.shapes.thinning import MAX_POINTS, thinned
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
-
-    import polars as pl
 
     from foundation_lab.charts.drawing.marks import Dash, Symbol
     from foundation_lab.charts.drawing.scales import Numbers
@@ -57,6 +54,7 @@ class Pen:
         notes: Receives a note on whatever is left out.
         is_over_time: Whether the horizontal axis is one of time, and not of a parameter.
         plural: What the groups of curves are, such as ``runs``.
+        most_points: The most points of a curve over time.
 
     Attributes:
         colours: The colour of each group that has none of its own.
@@ -70,7 +68,9 @@ class Pen:
         *,
         is_over_time: bool = True,
         plural: str = "series",
+        most_points: int = MAX_POINTS,
     ) -> None:
+        self._most_points = most_points
         self._positions, self._notes, self._is_over_time = positions, notes, is_over_time
         curves = [curve for panel in panels for curve in panel.curves]
         groups: Sequence[str] = [*dict.fromkeys(_group(one) for one in curves if not one.colour)]
@@ -89,7 +89,7 @@ class Pen:
 
     def marks(self, panel: Panel, scale: Scale) -> Iterator[CurveMark]:
         """Yield the marks of a panel, from the back to the front."""
-        for curve in panel.curves:
+        for curve in map(self._thinned, panel.curves):
             colour = curve.colour or self.colours.get(_group(curve))
             if colour is None or not len(curve.x):
                 continue
@@ -104,7 +104,9 @@ class Pen:
                 is_filled=curve.is_filled,
                 group=curve.group,
                 texts=curve.texts,
-                requests=curve.requests,
+                requests=curve.requests
+                if curve.work is None
+                else requests_of(curve.work, curve.run),
                 unit=scale.symbol,
                 in_legend=bool(curve.name) and len(self.colours) <= _MOST_KEYS,
             )
@@ -112,6 +114,18 @@ class Pen:
                 yield from self._over_time(curve, line, scale)
             else:
                 yield self._over_parameter(curve, line, scale, panel)
+
+    def _thinned(self, curve: Curve) -> Curve:
+        if len(curve.x) <= self._most_points or curve.kind in {"bars", "flags"}:
+            return curve
+        if not self._is_over_time:  # every estimate took runs to make
+            return curve
+        note = f"downsampled to {self._most_points:,} points per line"
+        if curve.kind == "points":
+            note = "the dots are a sample"
+        if note not in self._notes:
+            self._notes.append(note)
+        return thinned(curve, self._most_points)
 
     def _over_time(self, curve: Curve, line: Line, scale: Scale) -> Iterator[CurveMark]:
         starts = np.asarray(line.x)
@@ -125,13 +139,15 @@ class Pen:
             else:
                 yield from _bands(line, middles, low, high)
         if curve.kind == "line":
-            texts = line.texts if curve.work is None else tooltips_of(curve.work)
-            yield replace(line, x=middles, marker=_markers(floats(line.y)), texts=texts)
+            yield replace(line, x=middles, marker=_markers(floats(line.y)))
         elif curve.kind == "steps":
             steps = Steps(**vars(line))
             yield steps if curve.ends is None else _held_to_their_ends(steps, ends)
         elif curve.kind == "points":
-            yield self._cloud(line, curve.work)
+            yield _cloud(line)
+        elif curve.kind == "flags":
+            marker = Marker(9 if curve.texts else 6, curve.symbol)
+            yield replace(_points(line), marker=marker, shows_values=False)
         else:
             widths = ends - starts
             if widths.dtype.kind == "m":  # an axis of dates counts milliseconds
@@ -142,26 +158,8 @@ class Pen:
             fitted = Line(f"{line.name} (fitted)", middles, scale.at(curve.fitted), colour)
             yield replace(fitted, dash="dash", unit=line.unit, in_legend=False)
 
-    def _cloud(self, line: Line, work: pl.DataFrame | None) -> Points:
-        """Return single observations as dots. Of too many, a sample shows density and peaks."""
-        x, y = np.asarray(line.x), floats(line.y)
-        kept = np.arange(len(y))
-        if len(y) > MAX_POINTS:
-            peaks = shape_of(y, MAX_POINTS // 10)
-            kept = np.union1d(peaks, np.linspace(0, len(y) - 1, MAX_POINTS - len(peaks), dtype=int))
-            if (note := "the dots are a sample") not in self._notes:
-                self._notes.append(note)
-        marker, colour = Marker(5), line.colour
-        if len(kept) > MAX_POINTS // 10:  # overlapping dots then show their density
-            marker, colour = Marker(3), translucent(line.colour, 0.6)
-        dots = Points(line.name, x[kept], y[kept], colour, **_tooltip(line))
-        if work is not None:  # only the dots that are drawn need a text
-            return replace(dots, marker=marker, texts=tooltips_of(work[kept]))
-        texts = [line.texts[place] for place in kept.tolist()] if line.texts else ()
-        return replace(dots, marker=marker, texts=texts)
-
     def _over_parameter(self, curve: Curve, line: Line, scale: Scale, panel: Panel) -> CurveMark:
-        dots = Points(line.name, line.x, line.y, line.colour, **_tooltip(line))
+        dots = _points(line)
         if curve.kind == "points":
             pale = translucent(line.colour, 0.3)
             return replace(dots, colour=pale, marker=Marker(4), in_legend=False)
@@ -181,6 +179,17 @@ class Pen:
 
 def _group(curve: Curve) -> str:
     return curve.group or curve.name
+
+
+def _points(line: Line) -> Points:
+    return Points(line.name, line.x, line.y, line.colour, requests=line.requests, **_tooltip(line))
+
+
+def _cloud(line: Line) -> Points:
+    """Return single observations as dots. Many are translucent, and so show their density."""
+    if len(line.x) > MAX_POINTS // 10:
+        return replace(_points(line), marker=Marker(3), colour=translucent(line.colour, 0.6))
+    return replace(_points(line), marker=Marker(5))
 
 
 def _tooltip(line: Line) -> dict[str, Any]:

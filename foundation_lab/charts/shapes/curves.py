@@ -12,8 +12,9 @@ if TYPE_CHECKING:
 
     import polars as pl
 
-    from foundation_lab.charts.drawing.marks import Dash, Request
+    from foundation_lab.charts.drawing.marks import Dash, Request, Symbol
     from foundation_lab.charts.shapes.scale import Data
+    from foundation_lab.recording.in_code import Code
 
 
 @dataclass(frozen=True, eq=False)
@@ -25,8 +26,8 @@ class Curve:
         x: Ascending seconds since the start, a column of dates, or values of the parameter.
         y: The values, in the unit of the panel.
         kind: A ``line`` joins the values, ``steps`` hold each one, ``points`` are single
-            observations, and ``bars`` are stacked. In a `grid`, ``flags`` need no values, and mark
-            times at the top of the panel.
+            observations, and ``bars`` are stacked. ``flags`` mark events. In a `grid`, they need no
+            values, and stand at the top of the panel.
         ends: If the values are those of windows that start at `x`, the end of each. Steps and bars
             then span their windows, and a line passes through the middles.
         interval: The lower and upper ends: a band over time, and error bars over a parameter.
@@ -38,7 +39,9 @@ class Curve:
         is_filled: Whether the area below a line is shaded.
         texts: A remark for the tooltip of each value.
         requests: The request behind each value, if there is one.
-        work: The rows behind the values. The tooltips then name their requests.
+        work: The rows behind the values, in place of `requests`.
+        run: The recording that has this `work`, in the code that draws a request.
+        symbol: That of flags.
     """
 
     name: str
@@ -57,6 +60,8 @@ class Curve:
     texts: Sequence[str] = ()
     requests: Sequence[Request | None] = ()
     work: pl.DataFrame | None = None
+    run: Code | None = None
+    symbol: Symbol = "triangle-up"
 
 
 class Limit(NamedTuple):

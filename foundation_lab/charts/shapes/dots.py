@@ -127,7 +127,7 @@ def dots(
     if not is_named:
         y = Axis(ticks=range(len(names)), tick_labels=names)
     y = replace(y, range=(len(names) - 0.4, -0.4), is_fixed=True)
-    canvas = Canvas(title, y=y, headings=[""] * len(columns), most_points=None)
+    canvas = Canvas(title, y=y, headings=[""] * len(columns))
     canvas.finding, canvas.notes = finding, remarks
     headings, axes = [], []
     for panel, column in enumerate(columns):

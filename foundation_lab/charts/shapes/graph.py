@@ -131,7 +131,7 @@ class _Graph:
         """Return the arrows, and the nodes in front of them."""
         x = Axis(range=(0, self.width), is_visible=False)
         y = Axis(range=(self.height, 0), is_visible=False)
-        canvas = Canvas(title, x, y, most_points=None)
+        canvas = Canvas(title, x, y)
         if self._is_crowded:
             canvas.notes.append("hover over a dot for its metrics")
 

@@ -4,17 +4,16 @@ from __future__ import annotations
 
 import math
 from dataclasses import replace
-from functools import partial
 from itertools import zip_longest
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 import numpy as np
 
 from foundation_lab.charts.drawing import chart
-from foundation_lab.charts.drawing.chart import Axis, Chart, Margins, RunTime
+from foundation_lab.charts.drawing.chart import Axis, Chart, Margins
 from foundation_lab.charts.drawing.heading import SMALL_HEADING_SIZE
 from foundation_lab.charts.drawing.labels import row_labels
-from foundation_lab.charts.drawing.marks import Band, Heat, Line, Marker, Points
+from foundation_lab.charts.drawing.marks import Band, Heat, Line
 from foundation_lab.charts.drawing.scales import round_step
 from foundation_lab.charts.drawing.texts import (
     LONGEST_ROW_NAME,
@@ -22,25 +21,22 @@ from foundation_lab.charts.drawing.texts import (
     text_height,
     text_width,
 )
-from foundation_lab.charts.drawing.time_units import in_own_units
 from foundation_lab.charts.palette import RED, translucent
 from foundation_lab.charts.shapes.curve_marks import Pen
 from foundation_lab.charts.shapes.curves import Panel
 from foundation_lab.charts.shapes.lines import scale_of
 from foundation_lab.charts.shapes.scale import finite
-from foundation_lab.charts.shapes.time import positions
 from foundation_lab.units.formatting import nice_width
-from foundation_lab.units.values import SECONDS
+from foundation_lab.units.values import SECONDS, Formatter
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
     from foundation_lab.charts.drawing.marks import Mark, Request
     from foundation_lab.charts.drawing.scales import Numbers
-    from foundation_lab.charts.shapes.curves import Curve, Span
+    from foundation_lab.charts.drawing.timeline import Timeline
+    from foundation_lab.charts.shapes.curves import Span
     from foundation_lab.charts.shapes.scale import Data
-    from foundation_lab.charts.shapes.time import Time
-    from foundation_lab.units.values import Formatter
 
 # Sizes in pixels
 _PANEL_HEIGHT: Final = 60
@@ -115,18 +111,16 @@ class _Cell(NamedTuple):
 
 def grid(
     title: str,
-    time: Time,
-    period: tuple[float, float],
+    time: Timeline,
     rows: Sequence[Row | Lane],
-    write: Formatter,
     *,
     finding: str = "",
     notes: Sequence[str] = (),
 ) -> Chart:
-    """Return rows of panels that span the same `period`, and zoom together."""
-    remarks = list(notes)
+    """Return rows of panels that span the period of `time`, and zoom together."""
+    remarks, write = list(notes), Formatter(time.clock, time.in_model_time)
     every = [panel for row in rows if isinstance(row, Row) for panel in row.panels]
-    pen = Pen([one for one in every if isinstance(one, Panel)], partial(positions, time), remarks)
+    pen = Pen([one for one in every if isinstance(one, Panel)], time.at, remarks)
     of_lines = [row for row in rows if isinstance(row, Row) and isinstance(row.panels[0], Panel)]
     columns = max((len(row.panels) for row in of_lines), default=1)
     cells = [list(_cells(row, columns, time, pen, write)) for row in rows]
@@ -135,12 +129,7 @@ def grid(
     margins = Margins(left=left, right=24, top=70, bottom=90)
     heights = [_above(own[0]) + own[0].height + _below(own[0]) for own in cells]
     height = sum(heights) - _TICKS_HEIGHT
-    x = replace(
-        time.axis,
-        range=tuple(positions(time, period)),
-        most_ticks=_TIME_TICKS,
-        time=None if write.in_model_time else RunTime(write.clock, *period),
-    )
+    x = replace(time.axis, most_ticks=_TIME_TICKS)
 
     panels: list[chart.Panel] = []
     marks: list[Mark] = []
@@ -165,7 +154,7 @@ def grid(
             marks += [replace(mark, panel=number) for mark in cell.marks]
         top -= own[0].height + _below(own[0])
     listed = {mark.name: mark for mark in reversed(marks) if mark.in_legend}
-    drawn = Chart(
+    return Chart(
         title=title,
         finding=finding,
         notes=remarks,
@@ -175,7 +164,6 @@ def grid(
         height=height + margins.top + margins.bottom,
         margins=margins,
     )
-    return in_own_units(drawn)
 
 
 def _extents(row: Sequence[_Cell], columns: int, margins: Margins) -> list[tuple[float, float]]:
@@ -189,7 +177,7 @@ def _extents(row: Sequence[_Cell], columns: int, margins: Margins) -> list[tuple
 
 
 def _cells(
-    row: Row | Lane, columns: int, time: Time, pen: Pen, write: Formatter
+    row: Row | Lane, columns: int, time: Timeline, pen: Pen, write: Formatter
 ) -> Iterator[_Cell]:
     if isinstance(row, Lane):
         hidden = Axis(range=(0, 1), is_visible=False, is_fixed=True, grid=None)
@@ -204,7 +192,7 @@ def _cells(
             yield _strips(panel, time, write, is_labelled=column == 0)
 
 
-def _lines(panel: Panel, time: Time, pen: Pen, write: Formatter) -> _Cell:
+def _lines(panel: Panel, time: Timeline, pen: Pen, write: Formatter) -> _Cell:
     """Return a panel whose axis runs from 0 to a round value. Its heading names the limits."""
     values = finite(*(curve.y for curve in panel.curves))
     highest = float(values.max(initial=panel.floor))
@@ -221,23 +209,20 @@ def _lines(panel: Panel, time: Time, pen: Pen, write: Formatter) -> _Cell:
         is_fixed=True,
         most_ticks=3,
     )
-    curves = [curve for curve in panel.curves if curve.kind != "flags"]
+    curves = [
+        replace(curve, y=np.full(len(curve.x), top)) if curve.kind == "flags" else curve
+        for curve in panel.curves
+    ]
     marks: list[Mark] = [
         *_shading(panel.spans, time, (0, top * scale.factor), _OF_SHADING),
         *pen.marks(replace(panel, curves=curves), scale),
-        *(_flags(each, time, top * scale.factor) for each in panel.curves if each.kind == "flags"),
     ]
     for limit in limits:
-        period = positions(time, limit.period) if limit.period else _extent(marks)
+        period = time.at(limit.period) if limit.period else _extent(marks)
         line = Line("limit", period, scale.at([limit.value] * 2), limit.colour, width=1)
         marks.append(replace(line, dash="dash", shows_values=False))
     heading = " · ".join(filter(None, [panel.heading, *(limit.text for limit in panel.limits)]))
     return _Cell(heading, y, marks, _PANEL_HEIGHT)
-
-
-def _flags(curve: Curve, time: Time, top: float) -> Points:
-    flags = Points(curve.name, positions(time, curve.x), np.full(len(curve.x), top), curve.colour)
-    return replace(flags, marker=Marker(6, "triangle-up"), shows_values=False)
 
 
 def _extent(marks: Sequence[Mark]) -> Numbers:
@@ -245,7 +230,7 @@ def _extent(marks: Sequence[Mark]) -> Numbers:
     return np.array([times.min(), times.max()])
 
 
-def _strips(panel: Strips, time: Time, write: Formatter, *, is_labelled: bool) -> _Cell:
+def _strips(panel: Strips, time: Timeline, write: Formatter, *, is_labelled: bool) -> _Cell:
     labels = row_labels([*(lane.name for lane in panel.lanes), *panel.names], LONGEST_ROW_NAME)
     places, lanes = np.arange(len(labels) + 1), len(panel.lanes)
     y = Axis(range=(len(labels), 0), is_labelled=is_labelled, grid=None, is_fixed=True)
@@ -258,7 +243,7 @@ def _strips(panel: Strips, time: Time, write: Formatter, *, is_labelled: bool) -
             labels[lanes:], panel.values.tolist(), panel.texts, fillvalue=()
         )
     ]
-    heat = Heat(panel.heading, positions(time, panel.edges), places[lanes:], panel.values, _SHADES)
+    heat = Heat(panel.heading, time.at(panel.edges), places[lanes:], panel.values, _SHADES)
     marks: list[Mark] = [
         replace(
             heat,
@@ -282,7 +267,7 @@ def _strip_text(value: float, remark: str | None, unit: str, write: Formatter) -
 
 
 def _shading(
-    spans: Sequence[Span], time: Time, extent: tuple[float, float], opacity: float
+    spans: Sequence[Span], time: Timeline, extent: tuple[float, float], opacity: float
 ) -> list[Band]:
     """Return a mark for each kind of span. A box for each span in each panel would be slow."""
     low, high = extent
@@ -292,7 +277,7 @@ def _shading(
     return [
         Band(
             name,
-            positions(time, corners),
+            time.at(corners),
             np.full(len(corners), low),
             np.tile([low, high, high, low], len(corners) // 4),
             translucent(colour, opacity),

@@ -15,15 +15,14 @@ from foundation_lab.charts.drawing.texts import LONGEST_TITLE, LONGEST_TOOLTIP, 
 from foundation_lab.charts.palette import BLUE, translucent
 from foundation_lab.charts.shapes.lines import MOST_PANELS, panel_height
 from foundation_lab.charts.shapes.scale import Scale, first, floats
-from foundation_lab.charts.shapes.time import positions
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
     from foundation_lab.charts.drawing.chart import Chart
     from foundation_lab.charts.drawing.scales import Numbers
+    from foundation_lab.charts.drawing.timeline import Timeline
     from foundation_lab.charts.shapes.scale import Data
-    from foundation_lab.charts.shapes.time import Time
 
 _MOST_COLUMNS: Final = 400
 """Each column is then about two pixels wide."""
@@ -54,12 +53,10 @@ class Cell(NamedTuple):
 
 def heat_map(
     title: str,
-    time: Time,
+    time: Timeline,
     panels: Sequence[Counts],
     quantity: str,
     unit: str,
-    *,
-    in_model_time: bool = False,
 ) -> Chart:
     """Return panels with one colour scale. The axis is logarithmic if the bins grow in width."""
     notes: list[str] = []
@@ -67,7 +64,7 @@ def heat_map(
     joined = math.ceil(max(panel.counts.shape[1] for panel in panels) / _MOST_COLUMNS)
     if joined > 1:
         notes.append(f"{joined:,} windows in each column")
-    scale = Scale.of(unit, *(panel.edges for panel in panels), in_model_time=in_model_time)
+    scale = Scale.of(unit, *(panel.edges for panel in panels), in_model_time=time.in_model_time)
     edges = floats(panels[0].edges)
     widths = np.diff(edges)
     is_log = edges[0] > 0 and not np.allclose(widths[:2], widths[0], atol=0)
@@ -84,7 +81,7 @@ def heat_map(
     for number, (panel, counts) in enumerate(zip(panels, sums, strict=True)):
         heat = Heat(
             "values",
-            positions(time, panel.times)[np.unique([*firsts[number], len(panel.times) - 1])],
+            time.at(panel.times)[np.unique([*firsts[number], len(panel.times) - 1])],
             scale.at(panel.edges),
             np.where(counts == 0, np.nan, counts),
             _COUNT_COLOURS,
@@ -117,7 +114,7 @@ def heat_table(
             texts[place] = shortened(cell.text, LONGEST_TOOLTIP)
     x = Axis(scale="category", grid=None, is_labelled=False)
     y = Axis(scale="category", grid=None, is_reversed=True)
-    canvas = Canvas(title, x, y, panel_height=_ROW_PIXELS * len(rows), most_points=None)
+    canvas = Canvas(title, x, y, panel_height=_ROW_PIXELS * len(rows))
     canvas.finding = finding
     canvas.notes += remarks
     heat = Heat(

@@ -5,11 +5,10 @@ from __future__ import annotations
 import math
 import textwrap
 from dataclasses import replace
-from functools import partial
 from itertools import pairwise
 from typing import TYPE_CHECKING, Any, Final
 
-from foundation_lab.charts.drawing.canvas import MAX_POINTS, Canvas, empty_chart
+from foundation_lab.charts.drawing.canvas import Canvas, empty_chart
 from foundation_lab.charts.drawing.chart import USUAL_MARGINS, Axis
 from foundation_lab.charts.drawing.marks import Label, Position, Rule, Share, period, vertical_rule
 from foundation_lab.charts.drawing.texts import text_width
@@ -17,16 +16,16 @@ from foundation_lab.charts.palette import translucent
 from foundation_lab.charts.shapes.curve_marks import Pen
 from foundation_lab.charts.shapes.curves import Parameter
 from foundation_lab.charts.shapes.scale import Scale, calls_for_logarithms, finite, first, gaps
-from foundation_lab.charts.shapes.time import positions
+from foundation_lab.charts.shapes.thinning import MAX_POINTS
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
 
     from foundation_lab.charts.drawing.chart import Chart
     from foundation_lab.charts.drawing.marks import Guide
+    from foundation_lab.charts.drawing.timeline import Timeline
     from foundation_lab.charts.shapes.curves import Panel
     from foundation_lab.charts.shapes.scale import Data
-    from foundation_lab.charts.shapes.time import Time
 
 BANDS: Final = "lines are means across seeds, and bands their intervals"
 """The note for curves with an `interval` over time."""
@@ -43,13 +42,12 @@ _TITLE_CHARACTERS: Final = 28
 
 def lines(
     title: str,
-    x: Time | Parameter,
+    x: Timeline | Parameter,
     panels: Sequence[Panel],
     *,
     finding: str = "",
     notes: Sequence[str] = (),
     dated_by: str = "",
-    in_model_time: bool = False,
     plural: str = "series",
     most_panels: int = MOST_PANELS,
     most_points: int = MAX_POINTS,
@@ -63,7 +61,6 @@ def lines(
         finding: What the data say.
         notes: What the chart rests on.
         dated_by: Whether work is drawn at its ``start`` or at its ``end``.
-        in_model_time: Whether durations are those of a SimPy model without a time unit.
         plural: What the colours stand for, such as ``runs``, for the note if there are too many.
         most_panels: The most panels to draw.
         most_points: The most points of a curve.
@@ -79,12 +76,15 @@ def lines(
     remarks = list(notes)
     panels = first(panels, most_panels, "panels", remarks)
     is_over_time = not isinstance(x, Parameter)
-    horizontal: Time | Axis
+    in_model_time = not isinstance(x, Parameter) and x.in_model_time
+    horizontal: Timeline | Axis
     if isinstance(x, Parameter):
-        horizontal, place = _parameter_axis(x, panels, in_model_time=in_model_time)
+        horizontal, place = _parameter_axis(x, panels)
     else:
-        horizontal, place = x, partial(positions, x)
-    pen = Pen(panels, place, remarks, is_over_time=is_over_time, plural=plural)
+        horizontal, place = x, x.at
+    pen = Pen(
+        panels, place, remarks, is_over_time=is_over_time, plural=plural, most_points=most_points
+    )
     scales = [scale_of(panel, in_model_time=in_model_time) for panel in panels]
     axes = [_value_axis(panel, scale) for panel, scale in zip(panels, scales, strict=True)]
     canvas = Canvas(
@@ -92,7 +92,6 @@ def lines(
         horizontal,
         headings=[panel.heading for panel in panels],
         panel_height=max(panel_height(len(panels)), *(int(text_width(y.title)) for y in axes)),
-        most_points=most_points if is_over_time else None,  # every estimate took runs to make
     )
     for number, (panel, scale, axis) in enumerate(zip(panels, scales, axes, strict=True)):
         canvas.set_axes(number, y=axis)
@@ -138,14 +137,12 @@ def _value_axis(panel: Panel, scale: Scale) -> Axis:
     return Axis(title, from_zero=panel.from_zero, range=(bottom, top))
 
 
-def _parameter_axis(
-    x: Parameter, panels: Sequence[Panel], *, in_model_time: bool
-) -> tuple[Axis, Callable[[Data], Any]]:
+def _parameter_axis(x: Parameter, panels: Sequence[Panel]) -> tuple[Axis, Callable[[Data], Any]]:
     """Return the axis, and the function that places values on it."""
     given = [value for panel in panels for curve in panel.curves for value in curve.x]
     if any(isinstance(value, str) for value in given):
         return Axis(Scale("").title(x.name), "category"), list
-    scale = Scale.of(x.unit, given, in_model_time=in_model_time)
+    scale = Scale.of(x.unit, given)
     values = sorted(set(scale.at(given).tolist()))
     is_log = calls_for_logarithms(values) if x.is_log is None else x.is_log
     ticks = values if _have_room(values, is_log=is_log) else ()

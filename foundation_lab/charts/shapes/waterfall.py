@@ -70,7 +70,7 @@ def waterfall(
         is_labelled=False,  # the labels of an axis cannot be indented
     )
     height = min(26 * len(spans), 200 + 16 * len(spans)) - 20  # many rows are closer together
-    canvas = Canvas(title, times, rows, panel_height=height, most_points=None)
+    canvas = Canvas(title, times, rows, panel_height=height)
     canvas.notes += notes
 
     thinnest = _THINNEST_BAR * length

@@ -216,8 +216,7 @@ class Frame:
                 return f'<g class="guide">{self._stretched(drawn)}</g>'
             case Arrow():
                 drawn = self._stretched(_arrow(guide, (x0, y0), (x1, y1)))
-                text = self._pinned(x0, y0, elements.text(guide.text, 0, 0, "left"))
-                return f'<g class="guide">{drawn}{text}</g>'
+                return f'<g class="guide">{drawn}</g>'
             case _:
                 assert_never(guide)
 

@@ -6,14 +6,15 @@ from typing import TYPE_CHECKING, Final
 
 import numpy as np
 
+from foundation_lab.charts.drawing.timeline import Timeline
 from foundation_lab.charts.palette import GREEN
 from foundation_lab.charts.shapes.curves import Curve, Panel, Span
 from foundation_lab.charts.shapes.grid import Row, grid
 from foundation_lab.charts.shapes.scale import first
-from foundation_lab.charts.shapes.time import time_of
 from foundation_lab.experiments.cells import MOST_SETTINGS
 from foundation_lab.experiments.comparison.verdicts import TimeSeries
-from foundation_lab.units.values import PER_SECOND, Formatter
+from foundation_lab.units.clock import Clock
+from foundation_lab.units.values import PER_SECOND
 
 if TYPE_CHECKING:
     from foundation_lab.charts.drawing.chart import Chart
@@ -50,8 +51,7 @@ def successes_over_time(results: Results, client: str | None) -> Chart | None:
             "", PER_SECOND, curves, quantity="successful requests", spans=spans, floor=top
         )
         rows.append(Row(label, [panel]))
-    write = Formatter()
-    return grid(_TITLE, time_of(write, period), period, rows, write, notes=notes)
+    return grid(_TITLE, Timeline(Clock(), period), rows, notes=notes)
 
 
 def _curve(of_seeds: list[TimeSeries]) -> Curve:

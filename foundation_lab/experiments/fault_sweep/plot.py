@@ -9,15 +9,15 @@ from typing import TYPE_CHECKING, Final
 import polars as pl
 
 from foundation_lab.charts.drawing.canvas import empty_chart
+from foundation_lab.charts.drawing.timeline import Timeline
 from foundation_lab.charts.palette import GREEN, ORANGE, PURPLE, RED, SERIES_COLOURS, translucent
 from foundation_lab.charts.shapes.heat_map import Cell, heat_table
 from foundation_lab.charts.shapes.lanes import lanes
-from foundation_lab.charts.shapes.time import time_of
 from foundation_lab.experiments.fault_sweep import wording
 from foundation_lab.experiments.fault_sweep.cells import own_length, place_of
 from foundation_lab.experiments.fault_sweep.search import DEFECT, DOWN, TOLERATED, VERDICTS
 from foundation_lab.prose import plain
-from foundation_lab.units.values import Formatter
+from foundation_lab.units.clock import Clock
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -73,7 +73,7 @@ def timeline(
     if math.isfinite(broken_at):
         end = max(end, broken_at)
     colours = dict(zip(spans["state"].unique(maintain_order=True), cycle(SERIES_COLOURS)))
-    time = time_of(Formatter(), [timing.since, end])
+    time = Timeline(Clock(), (timing.since, end))
     return lanes(_OF_SCHEDULE, time, spans, colours, finding=plain(finding), incidents=False)
 
 

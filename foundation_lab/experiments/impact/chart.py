@@ -9,14 +9,14 @@ from typing import TYPE_CHECKING, Final, Literal, NamedTuple, TypeAlias
 
 import numpy as np
 
-from foundation_lab.analytics.plots.windows import grid_of, notes_on_bounds
+from foundation_lab.analytics.plots.windows import Windows, notes_on_bounds
 from foundation_lab.charts.drawing.canvas import empty_chart
 from foundation_lab.charts.drawing.texts import LONGEST_TITLE, shortened, stream_words
 from foundation_lab.charts.drawing.timeline import Timeline
 from foundation_lab.charts.palette import BLACK, GREEN, ORANGE, PINK, RED, SKY
 from foundation_lab.charts.shapes.curves import Curve, Panel
 from foundation_lab.charts.shapes.lines import MOST_PANELS, lines
-from foundation_lab.units.formatting import duration_text, window_for
+from foundation_lab.units.formatting import window_for
 from foundation_lab.units.values import NUMBER, PER_SECOND, SECONDS
 
 if TYPE_CHECKING:
@@ -73,17 +73,16 @@ def impact_chart(impact: Impact) -> Chart:
         return empty_chart(title, repr(impact))
     every = _panels(impact)
     panels = _those_that_fit(every)
-    timeline = Timeline(impact.recording)
+    timeline = Timeline.of(impact.recording)
     sizes = [
         max(len(stream.pair.whole.after), len(stream.pair.whole.before)) for stream, _ in panels
     ]
-    width = window_for(median_high(sizes), timeline.span)
-    notes = [f"in windows of {duration_text(width)}"]
+    windows = Windows(timeline, window_for(median_high(sizes), timeline.span))
+    grid, notes = windows.grid, [windows.note]
     if left_out := [panel for panel in every if not any(panel is shown for shown in panels)]:
         notes.append(f"not drawn: {', '.join(map(_heading, left_out))}")
     if (shared := len(_acting_together(impact))) > len(_COLOURS_OF_FAULTS):
         notes.append(f"single faults: the first {len(_COLOURS_OF_FAULTS)} of {shared:,}")
-    grid = grid_of(timeline, width)
     measured = [grid.measure(_work(impact, panel), panel.figure) for panel in panels]
     drawn = [
         Panel(_heading(panel), _HEADINGS[panel.figure][1], _curves(figures, panel.figure, grid))

@@ -5,6 +5,5 @@
 - `components`: pools, replicas, queues, caches, breakers, faults and alerts.
 - `metrics`: event rates, and declared and imported metrics.
 - `budgets`: error budgets.
-- `windows`: the windows that most of them share.
 - `in_report`: which of them a report shows.
 """

@@ -8,6 +8,7 @@ from typing import Final
 import polars as pl
 
 from foundation_lab.analytics.frames import require_recording
+from foundation_lab.analytics.plots.windows import Windows
 from foundation_lab.charts.drawing.canvas import empty_chart
 from foundation_lab.charts.drawing.chart import Chart
 from foundation_lab.charts.drawing.marks import Dash
@@ -18,7 +19,6 @@ from foundation_lab.charts.shapes.lines import lines
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.sessions.labels import noun_for
 from foundation_lab.recording.sessions.table import TOO_LATE
-from foundation_lab.reporting.over_time.windows import Windows
 from foundation_lab.telemetry.events.coordination import MessageDropped, MessageSent
 from foundation_lab.units.formatting import count_text, nice_width
 from foundation_lab.units.values import COUNT, PER_SECOND, SECONDS
@@ -60,7 +60,7 @@ def coordination(
     title, sessions = "Agent sessions", recording.sessions
     if sessions.is_empty() and MessageSent.event_name not in recording.counts:
         return empty_chart(title, "No agents coordinated in this recording.")
-    timeline = Timeline(recording, wall_clock=wall_clock)
+    timeline = Timeline.of(recording, wall_clock=wall_clock)
     if window is None and len(sessions):
         count = min(max(len(sessions) // _SESSIONS_PER_WINDOW, _FEWEST_WINDOWS), _MOST_WINDOWS)
         window = nice_width(timeline.span, count)

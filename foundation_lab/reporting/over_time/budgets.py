@@ -23,16 +23,15 @@ from foundation_lab.analytics.objectives.verdicts import (
 )
 from foundation_lab.charts.drawing.canvas import empty_chart
 from foundation_lab.charts.drawing.chart import Chart
-from foundation_lab.charts.drawing.timeline import TimeColumn, Timeline
+from foundation_lab.charts.drawing.timeline import Timeline
 from foundation_lab.charts.shapes.curves import Curve, Limit, Panel
 from foundation_lab.charts.shapes.lines import lines
-from foundation_lab.charts.shapes.time import Time
 from foundation_lab.prose import plain
 from foundation_lab.recording.dataframes import is_frame, to_polars
 from foundation_lab.recording.objectives.declaring import Objective
 from foundation_lab.recording.objectives.stored import objectives_in
 from foundation_lab.recording.recording import Recording
-from foundation_lab.recording.time_units import has_unknown_unit
+from foundation_lab.units.clock import clock_in
 from foundation_lab.units.formatting import count_text, number_text, unit_of
 from foundation_lab.units.values import SHARE
 
@@ -69,8 +68,8 @@ def error_budget(budgets: Any) -> Chart:
         curves.append(
             Curve(name if len(named) > 1 else "", rows["time"], rows["left"], texts=texts)
         )
-    ends = pl.Series([rows["time"][-1] for rows in named.values()])
-    return _chart(TimeColumn(ends, unit=unit_of(max(ends))), curves)
+    end = max(rows["time"][-1] for rows in named.values())
+    return _chart(Timeline(clock_in(unit_of(end), None, end)), curves)
 
 
 def _of_run(run: Recording) -> Chart:
@@ -93,14 +92,11 @@ def _of_run(run: Recording) -> Chart:
     notes = []
     if others := len(objectives) - len(budgets):
         notes.append(f"not drawn: {count_text(others, 'objective')} without a budget or a verdict")
-    time: Time = Timeline(run)
-    if has_unknown_unit(run):
-        time = TimeColumn(pl.Series(run._extent), in_model_time=True)
-    return _chart(time, curves, finding, notes)
+    return _chart(Timeline.of(run), curves, finding, notes)
 
 
 def _chart(
-    time: Time, curves: Sequence[Curve], finding: str = "", notes: Sequence[str] = ()
+    time: Timeline, curves: Sequence[Curve], finding: str = "", notes: Sequence[str] = ()
 ) -> Chart:
     panel = Panel("", SHARE, curves, quantity="budget left", limits=[Limit(0)], from_zero=False)
     notes = ["below 0, the objective is missed", *notes]

@@ -11,6 +11,7 @@ from foundation_lab.analytics.frames import require_recording
 from foundation_lab.analytics.overview.components import cache_tracks, with_values
 from foundation_lab.analytics.overview.levels import capacities
 from foundation_lab.analytics.plots.utilisation import utilisation
+from foundation_lab.analytics.plots.windows import Windows
 from foundation_lab.analytics.usage.reading import Usage
 from foundation_lab.charts.drawing.canvas import empty_chart
 from foundation_lab.charts.drawing.chart import Chart
@@ -38,7 +39,6 @@ from foundation_lab.recording.spans import (
     breaker_spans,
     waiting_owners,
 )
-from foundation_lab.reporting.over_time.windows import Windows
 from foundation_lab.telemetry import events
 from foundation_lab.units.formatting import count_text, duration_text
 from foundation_lab.units.values import COUNT, SHARE
@@ -74,7 +74,7 @@ def pools(recording: Recording, *, wall_clock: bool | None = None) -> Chart:
     active, waiting = active_connections(recording), waiting_owners(recording)
     if active.is_empty():
         return empty_chart(title, "There is no connection pool in this recording.")
-    timeline, usage = Timeline(recording, wall_clock=wall_clock), Usage.of(recording)
+    timeline, usage = Timeline.of(recording, wall_clock=wall_clock), Usage.of(recording)
     resources = zip(usage.history.resources, capacities(usage), strict=False)
     limits = {each.service: level.lasting() for each, level in resources if each.kind == "pool"}
     shown, notes = _busiest(active, "pool_id", MAX_POOLS)
@@ -99,7 +99,7 @@ def replicas(recording: Recording, *, wall_clock: bool | None = None) -> Chart:
     rows = recording.frame(events.autoscaler.Evaluated, ["time", "service_id", "desired", "ready"])
     if rows.is_empty():
         return empty_chart(title, "There is no autoscaler in this recording.")
-    timeline = Timeline(recording, wall_clock=wall_clock)
+    timeline = Timeline.of(recording, wall_clock=wall_clock)
     shown, notes = _busiest(rows, "service_id", MAX_SERVICES)
     curves = [
         _steps(f"{name}: {column}", own["time"], own[column], timeline, group=name, dash=dash)
@@ -122,7 +122,7 @@ def queue_depth(recording: Recording, *, wall_clock: bool | None = None) -> Char
         if (others := utilisation(recording, wall_clock=wall_clock)).marks:
             return others
         return empty_chart(title, "No message was published in this recording.")
-    timeline = Timeline(recording, wall_clock=wall_clock)
+    timeline = Timeline.of(recording, wall_clock=wall_clock)
     rows = rows.with_columns(depth=pl.col("value").cum_sum().over("service_id").clip(0))
     shown, notes = _busiest(rows, "service_id", MAX_SERVICES)
     curves = [_steps(name, own["time"], own["depth"], timeline) for name, own in shown.items()]
@@ -133,7 +133,7 @@ def queue_depth(recording: Recording, *, wall_clock: bool | None = None) -> Char
         timeline,
         [Panel("", COUNT, curves, quantity="messages")],
         finding=f"The queue {shortened(name)} held up to {count_text(depth, 'message')}, "
-        f"at {timeline.text(time)}",
+        f"at {timeline.clock.text(time)}",
         notes=["published, and not yet acknowledged or removed", *notes],
     )
 
@@ -141,7 +141,7 @@ def queue_depth(recording: Recording, *, wall_clock: bool | None = None) -> Char
 def hit_ratio(recording: Recording, *, wall_clock: bool | None = None) -> Chart:
     """Return the share of each cache's lookups that were hits."""
     require_recording(recording)
-    title, windows = "Cache hit ratio", Windows(Timeline(recording, wall_clock=wall_clock))
+    title, windows = "Cache hit ratio", Windows(Timeline.of(recording, wall_clock=wall_clock))
     caches = cache_tracks(recording, windows.grid.edges)
     busiest = sorted(caches, key=lambda cache: -cache.totals["lookups"])
     if not busiest:
@@ -177,7 +177,9 @@ def breakers(recording: Recording, *, wall_clock: bool | None = None) -> Chart:
         finding = f"The breaker {shortened(name)} was open for {how_long}"
     bars = spans.with_columns(pl.col("state").str.replace_all("_", "-"), name="service")
     colours = {state.replace("_", "-"): colour for state, colour in STATE_COLOURS.items()}
-    return lanes(title, Timeline(recording, wall_clock=wall_clock), bars, colours, finding=finding)
+    return lanes(
+        title, Timeline.of(recording, wall_clock=wall_clock), bars, colours, finding=finding
+    )
 
 
 def incidents(recording: Recording, *, wall_clock: bool | None = None) -> Chart:
@@ -203,7 +205,9 @@ def incidents(recording: Recording, *, wall_clock: bool | None = None) -> Chart:
     if spans.is_empty():
         return empty_chart(title, "No fault was injected and no alert fired in this recording.")
     colours = {"fault": FAULT_COLOUR, "alert": ALERT_COLOUR}
-    return lanes(title, Timeline(recording, wall_clock=wall_clock), spans, colours, incidents=False)
+    return lanes(
+        title, Timeline.of(recording, wall_clock=wall_clock), spans, colours, incidents=False
+    )
 
 
 def _busiest(rows: pl.DataFrame, key: str, most: int) -> tuple[dict[str, pl.DataFrame], list[str]]:

@@ -12,6 +12,7 @@ import polars as pl
 
 from foundation_lab.analytics.frames import require_recording
 from foundation_lab.analytics.named_series.counters import IS_COUNTER, RATE
+from foundation_lab.analytics.plots.windows import Windows
 from foundation_lab.charts.drawing.canvas import empty_chart
 from foundation_lab.charts.drawing.chart import Chart
 from foundation_lab.charts.drawing.texts import shortened
@@ -24,7 +25,6 @@ from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import SAMPLE, Facts
 from foundation_lab.recording.texts.redaction import HIDDEN, is_shown_of_metric
 from foundation_lab.recording.time_arguments import seconds_for
-from foundation_lab.reporting.over_time.windows import Windows
 from foundation_lab.telemetry.pattern import StoredName
 from foundation_lab.units.formatting import duration_text
 from foundation_lab.units.values import NUMBER, PER_SECOND
@@ -78,7 +78,7 @@ def event_rates(
     if len(groups) > MOST_SERIES:
         groups, others = groups[: MOST_SERIES - 1], groups[MOST_SERIES - 1 :]
         groups.append((f"{len(others)} others", [event for _, own in others for event in own]))
-    windows = Windows(Timeline(recording, wall_clock=wall_clock), window)
+    windows = Windows(Timeline.of(recording, wall_clock=wall_clock), window)
     curves = []
     for name, own in groups:
         rows = pl.concat(recording.frame(StoredName(event), ["time"]) for event in own)
@@ -114,8 +114,8 @@ def metric(
     from foundation_lab.telemetry.metrics import Counter, Histogram, Summary  # noqa: PLC0415  (slow to load)
 
     title = shortened(str(metric))
-    timeline = Timeline(recording, wall_clock=wall_clock)
-    window = timeline.window(window)
+    timeline = Timeline.of(recording, wall_clock=wall_clock)
+    window = Windows(timeline, window).grid.length
     shown = metric
     if isinstance(metric, Histogram):
         shown = Summary(
@@ -162,13 +162,16 @@ def imported_metrics(recording: Recording, *, wall_clock: bool | None = None) ->
     notes = []
     if len(names) > MOST_METRICS:
         notes.append(f"{MOST_METRICS} of {len(names):,} metrics are shown")
-    timeline = Timeline(recording, wall_clock=wall_clock)
+    timeline = Timeline.of(recording, wall_clock=wall_clock)
     return [
-        _chart(timeline, name, samples.filter(metric=name), notes) for name in names[:MOST_METRICS]
+        _chart(timeline, name, samples.filter(metric=name), recording.facts, notes)
+        for name in names[:MOST_METRICS]
     ]
 
 
-def _chart(timeline: Timeline, name: str, samples: pl.DataFrame, notes: list[str]) -> Chart:
+def _chart(
+    timeline: Timeline, name: str, samples: pl.DataFrame, facts: Facts, notes: list[str]
+) -> Chart:
     value, quantity = pl.col("value"), "value"
     if samples.select(IS_COUNTER.all()).item():
         samples, quantity = samples.with_columns(value=RATE), "increase per second"
@@ -176,7 +179,7 @@ def _chart(timeline: Timeline, name: str, samples: pl.DataFrame, notes: list[str
     if scale := next((word for word, size in _SCALES.items() if highest >= 10 * size), None):
         samples, quantity = samples.with_columns(value / _SCALES[scale]), f"{quantity}, in {scale}"
     largest, on_others = _largest(samples, "labels")
-    legends = _legends(list(largest), timeline.recording.facts)
+    legends = _legends(list(largest), facts)
     curves = [
         Curve(legend or name, *_with_gaps(own.select("time", "value")))
         for legend, own in zip(legends, largest.values(), strict=True)

@@ -11,7 +11,7 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.analytics.calls.recordings import Calls, as_recording
-from foundation_lab.analytics.plots.windows import notes_on_bounds
+from foundation_lab.analytics.plots.windows import Windows, notes_on_bounds
 from foundation_lab.analytics.selection import selects
 from foundation_lab.analytics.streams.ledger import items_of
 from foundation_lab.charts.drawing.canvas import empty_chart
@@ -30,7 +30,6 @@ from foundation_lab.recording.dataframes import is_frame
 from foundation_lab.recording.overview import sample_text
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.work.kinds import REQUESTS, work_named
-from foundation_lab.reporting.over_time.windows import Windows
 from foundation_lab.telemetry.call_parts import OUTCOMES
 from foundation_lab.units.clock import Moment
 from foundation_lab.units.formatting import count_text, duration_text
@@ -96,7 +95,7 @@ def latency(
         return empty_chart(title, f"No request finished with the outcome {outcome!r}.")
     if not all(items.has_latency.any() for items in streams.values()):
         return empty_chart(title, "The requests were logged without durations.")
-    windows = Windows(Timeline(recording, wall_clock=wall_clock), window)
+    windows = Windows(Timeline.of(recording, wall_clock=wall_clock), window)
     figures = windows.grid.measure(streams, *_PERCENTILE_DASHES)
     values = {name: windows.grid.by_stream(figures.drawn(name)) for name in _PERCENTILE_DASHES}
     panels = []
@@ -152,7 +151,7 @@ def throughput(
     finished = finished_by(recording, client)
     if finished.is_empty():
         return empty_chart(title, "No request finished in this recording.")
-    windows = Windows(Timeline(recording, wall_clock=wall_clock), window)
+    windows = Windows(Timeline.of(recording, wall_clock=wall_clock), window)
     known = pl.when(pl.col("outcome").is_in(OUTCOMES)).then("outcome").otherwise(pl.lit("error"))
     bars = []
     for ending, counts in windows.finished_by_outcome(finished.with_columns(known)).items():
@@ -212,10 +211,12 @@ def comparison(
     requests = {name: requests_of(each, client) for name, each in recordings.items()}
     if all(items.is_open.all() for items in requests.values()):
         return empty_chart(title, "No request finished in these recordings.")
-    timelines = {name: Timeline(each) for name, each in recordings.items()}
-    timeline = Timeline(next(iter(recordings.values())))
-    timeline.begin = min(each.begin for each in timelines.values())
-    timeline.end = max(each.end for each in timelines.values())
+    timelines = {name: Timeline.of(each) for name, each in recordings.items()}
+    period = (
+        min(one.begin for one in timelines.values()),
+        max(one.end for one in timelines.values()),
+    )
+    timeline = Timeline.of(next(iter(recordings.values())), period)
     shared = Windows(timeline, window)
     measured, rates, tails = [], [], []
     for name, own in timelines.items():
@@ -291,5 +292,5 @@ def _highest_p99(clients: list[str], lows: Numbers, windows: Windows, *, is_boun
     client, window = divmod(peak, len(windows.grid))
     whose = f" of {shortened(clients[client])}" if clients[client] else ""
     value = duration_text(lows.item(peak)) + (" or more" if is_bound else "")
-    start = windows.timeline.text(windows.grid.edges[window])
+    start = windows.timeline.clock.text(windows.grid.edges[window])
     return f"The p99{whose} peaked at {value}, in the window from {start}"

@@ -10,11 +10,11 @@ from typing import TYPE_CHECKING, Final, NamedTuple, Self
 import numpy as np
 
 from foundation_lab.analytics.named_series.grid import Grid
+from foundation_lab.charts.drawing.timeline import Timeline
 from foundation_lab.charts.page.graphic import graphic_of
 from foundation_lab.charts.palette import BLUE, GREEN, ORANGE, RED
 from foundation_lab.charts.shapes.curves import Curve, Panel
 from foundation_lab.charts.shapes.grid import Row, grid
-from foundation_lab.charts.shapes.time import time_of
 from foundation_lab.charts.svg.time_axis import Windows
 from foundation_lab.measures.items import Items
 from foundation_lab.recording.metrics.new_rows import NewRows, source_of
@@ -222,8 +222,8 @@ def _chart(name: str, lines: list[Line], windows: Windows) -> Chart:
         curve = Curve("", edges[:-1], line.values, kind="steps", ends=edges[1:], colour=line.colour)
         panels.append(Panel(f"{line.name}: {line.figures}", line.unit, [curve]))
     rows = [Row("", panels[first : first + 2]) for first in range(0, len(panels), 2)]
-    write, period = Formatter(windows.clock), (windows.edges[0], windows.edges[-1])
-    return grid(f"Requests of {name}", time_of(write, period), period, rows, write)
+    time = Timeline(windows.clock, (windows.edges[0], windows.edges[-1]))
+    return grid(f"Requests of {name}", time, rows)
 
 
 def _text(lines: list[Line], windows: Windows) -> str:

@@ -9,10 +9,10 @@ import numpy as np
 
 from foundation_lab.analytics.run_tables.simpy_models import OWN_UNIT, model_resources
 from foundation_lab.analytics.usage.reading import Usage
+from foundation_lab.charts.drawing.timeline import Timeline
 from foundation_lab.charts.palette import BLUE, ORANGE
 from foundation_lab.charts.shapes.curves import Curve, Panel, Span
 from foundation_lab.charts.shapes.grid import Row, grid
-from foundation_lab.charts.shapes.time import time_of
 from foundation_lab.recording.time_units import has_unknown_unit
 from foundation_lab.telemetry.store_facts import QUEUE
 from foundation_lab.units.formatting import count_text, number_text, share_text
@@ -63,8 +63,7 @@ def resources_of(recording: Recording, most: int = MOST_RESOURCES) -> Chart | No
             panel(_wait_text(resource, write), "waiting", queue, ORANGE, longest),
         ]
         rows.append(Row(f"{resource.resource} · {_count_text(resource)}", panels))
-    time = time_of(write, (begin, end))
-    return grid("Resources over time", time, (begin, end), rows, write, notes=notes)
+    return grid("Resources over time", Timeline.of(recording, (begin, end)), rows, notes=notes)
 
 
 def _top(capacities: Numbers, level: Numbers) -> float:

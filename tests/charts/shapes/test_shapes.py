@@ -4,15 +4,15 @@ import numpy as np
 import pytest
 
 from foundation_lab.charts.drawing.marks import Band, Rule
+from foundation_lab.charts.drawing.timeline import Timeline
 from foundation_lab.charts.shapes import bars, dots, heat_map
 from foundation_lab.charts.shapes.curves import Curve, Limit, Panel, Parameter, Span
 from foundation_lab.charts.shapes.graph import Edge, graph
 from foundation_lab.charts.shapes.lines import lines
-from foundation_lab.charts.shapes.time import time_of
 from foundation_lab.units.clock import Clock
-from foundation_lab.units.values import NUMBER, PER_SECOND, SECONDS, SHARE, Formatter
+from foundation_lab.units.values import NUMBER, PER_SECOND, SECONDS, SHARE
 
-TIME = time_of(Formatter(), (0, 30))
+TIME = Timeline(Clock())
 LONG_NAMES = [f"{'the regional checkout service ' * 5}in {place}" for place in ("Europe", "Asia")]
 
 
@@ -32,7 +32,8 @@ def over_time(*curves, unit=NUMBER, **options):
 )
 def test_all_shapes_show_a_value_in_the_same_unit(unit, in_model_time, symbol, drawn):
     options = {"in_model_time": in_model_time}
-    line = lines("", TIME, [Panel("", unit, [Curve("", [1], [0.02])], quantity="q")], **options)
+    time = Timeline(Clock(), **options)
+    line = lines("", time, [Panel("", unit, [Curve("", [1], [0.02])], quantity="q")])
     bar = bars.bars("", ["a"], [bars.Panel("q", unit, [bars.Bars("", [0.02])])], **options)
     dot = dots.dots("", ["a"], [dots.Column("q", unit, [dots.Dots("", [0], [0.02])])], **options)
     titles = {line.panels[0].y.title, bar.panels[0].x.title, dot.panels[0].heading}
@@ -101,7 +102,7 @@ def test_sample_of_a_cloud_keeps_the_peak_with_its_text():
 
 
 def test_seconds_are_drawn_on_the_wall_clock():
-    time = time_of(Formatter(Clock.of("2026-03-02T12:00:00+01:00", 60)), (0, 60))
+    time = Timeline(Clock.of("2026-03-02T12:00:00+01:00", 60))
     curve = Curve("", [0], [1], kind="bars", ends=[10])
     chart = lines("", time, [Panel("", NUMBER, [curve], spans=[Span(20, 30)])])
     assert (chart.marks[0].places[0], *chart.marks[0].width) == (

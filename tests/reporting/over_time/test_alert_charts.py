@@ -1,4 +1,5 @@
 import polars as pl
+import pytest
 
 from foundation_lab.alerting import AlertRule, assess, backtest_series, error_budget, selector, vary
 from foundation_lab.reporting import charts
@@ -13,13 +14,12 @@ def test_assessment_shows_incidents_above_the_alerts_of_each_set() -> None:
     history = backtest_series([FAILED], [rule], until=11_940)
     incidents = [(3000, 4000, "leak"), (100, 200, "unnoticed")]
     figure = charts.assessment(assess({"mine": history}, incidents))
-    rows = {trace.name: list(trace.y) for trace in figure.data}
-    assert rows == {
-        "incident": [0, 0],
-        "alert during an incident": [1],
-        "alert without an incident": [],
+    names = figure.layout.yaxis.ticktext
+    assert {trace.name: [names[row] for row in trace.y] for trace in figure.data} == {
+        "incident": ["incidents", "incidents"],
+        "alert during an incident": ["mine<br>50 % found, 100 % useful"],
     }
-    assert list(figure.layout.yaxis.ticktext) == ["incidents", "mine<br>50 % found, 100 % useful"]
+    assert sorted(3600 * figure.data[0].base) == pytest.approx([100, 3000])
 
 
 def test_error_budget_falls_below_0_when_the_objective_is_missed() -> None:
@@ -41,15 +41,14 @@ def test_error_budget_falls_below_0_when_the_objective_is_missed() -> None:
     assert charts.error_budget(pl.DataFrame()).layout.annotations[0].text == "There were no events."
 
 
-def test_settings_are_points_whose_labels_do_not_cover_each_other() -> None:
+def test_settings_are_ranked_by_missed_incidents_and_false_alarms() -> None:
     depth = Series("depth", {}, [0, 60, 120, 900, 960], [0, 9, 0, 6, 0])
     tried = vary([AlertRule("Deep", "depth > 1")], {"threshold": [5, 8, 10]})
     histories = {name: backtest_series([depth], own, until=999) for name, own in tried.items()}
-    (points,) = charts.alert_settings(assess(histories, [(50, 120)])).data
-    assert (list(points.x), list(points.y)) == ([1, 0], [10, 10])
-    one, other = charts.alert_settings(
-        assess(histories, [(50, 120), (890, 960)])
-    ).layout.annotations
-    assert (one.text, other.text) == ("threshold=5", "threshold=8 (finds 1 of 2)")
-    assert one.y == other.y < other.ay
+    times, alarms = charts.alert_settings(assess(histories, [(50, 120)])).data
+    assert list(times.y) == ["threshold=8", "threshold=5"]
+    assert (list(times.x), list(alarms.x)) == ([10, 10], [0, 1])
+    figure = charts.alert_settings(assess(histories, [(50, 120), (890, 960)]))
+    assert figure.layout.yaxis.ticktext == ("threshold=5", "threshold=8")
+    assert (list(figure.data[1].y), figure.data[1].text) == ([1], ("finds 1 of 2",))
     assert not charts.alert_settings(assess(histories, [])).data

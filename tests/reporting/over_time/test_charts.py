@@ -7,10 +7,10 @@ import numpy as np
 import pytest
 
 from foundation_lab import lab
-from foundation_lab.charts.drawing.canvas import MAX_POINTS
 from foundation_lab.charts.drawing.incidents import MAX_BANDS
 from foundation_lab.charts.drawing.timeline import Timeline
 from foundation_lab.charts.plotly.writing import label
+from foundation_lab.charts.shapes.thinning import MAX_POINTS
 from foundation_lab.faults import Latency, Once, Outage, Periodic, Poisson, inject
 from foundation_lab.recording.recording import Recording
 from foundation_lab.reporting import charts
@@ -277,8 +277,8 @@ def test_long_names_are_truncated_before_escaping() -> None:
 
 def test_time_axis_counts_seconds_as_sentences_do() -> None:
     for until in (0.5, 900.0, 20_000.0):
-        timeline = Timeline(play([], until=until))
-        assert (timeline.title, timeline.axis.range) == ("virtual time (s)", (0, until))
+        timeline = Timeline.of(play([], until=until))
+        assert (timeline.axis.title, timeline.axis.range) == ("virtual time (s)", (0, until))
 
 
 def test_faults_and_alerts_are_named_above_the_plot_without_overlap() -> None:

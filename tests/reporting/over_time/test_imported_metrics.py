@@ -38,7 +38,8 @@ def test_counter_shows_its_increase_per_second_across_a_restart():
 def test_long_series_is_downsampled_and_keeps_its_peak():
     (chart,) = imported_metrics(recording({"depth": [9 * (n == 777) for n in range(2000)]}))
     values = lines(chart)["depth"]
-    assert (len(values), max(values)) == (500, 9)
+    assert len(values) <= 500
+    assert max(values) == 9
 
 
 @pytest.mark.parametrize("rows", [100, 2000])

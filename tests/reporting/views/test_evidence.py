@@ -25,7 +25,7 @@ def test_usual_times_lie_outside_all_periods_and_their_edges(periods, usual):
     known = Evidence(play([], until=10))
     known.search.passing_periods = periods
     work = pl.DataFrame({"time": range(10), "outcome": "ok", "duration": 0.1})
-    assert known.at_usual_times(work)["time"].to_list() == usual
+    assert known.search._at_usual_times(work)["time"].to_list() == usual
 
 
 def test_latencies_are_of_work_that_has_ended_and_has_a_unit_of_time():

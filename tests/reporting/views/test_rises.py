@@ -6,7 +6,7 @@ import polars as pl
 import pytest
 
 from foundation_lab.analytics.analyses.trends.latency_drift import Drift
-from foundation_lab.reporting.findings.evidence import Evidence
+from foundation_lab.investigation.searched_import import SearchedImport
 from tests.reporting.worlds import play
 
 RISE = Drift(pl.DataFrame({"time": [0, 1999]}), 1, 2, has_trend=True, is_steady=True)
@@ -16,13 +16,11 @@ def is_incident(median=2.0, tail=1.0, failures=0, rise=RISE):
     """Return whether the second half stays a period, if requests took 1 s in the first."""
     durations = [*[1.0] * 1000, *[median] * 900, *[median * tail] * 100]
     outcomes = [*["ok"] * 1000, *["error"] * failures, *["ok"] * (1000 - failures)]
-    evidence = Evidence(play([], until=2000))
-    evidence.requests = pl.DataFrame(
-        {"time": range(2000), "duration": durations, "outcome": outcomes}
-    )
-    evidence.search.found = SimpleNamespace(periods=pl.DataFrame({"start": [1000], "end": [1999]}))
-    evidence.search.drift = rise
-    return bool(evidence.incidents)
+    requests = pl.DataFrame({"time": range(2000), "duration": durations, "outcome": outcomes})
+    search = SearchedImport(play([], until=2000), requests, is_sampled=False)
+    search.found = SimpleNamespace(periods=pl.DataFrame({"start": [1000], "end": [1999]}))
+    search.drift = rise
+    return bool(search.spans)
 
 
 def test_rise_explains_a_median_of_up_to_one_and_a_half_times_its_line():

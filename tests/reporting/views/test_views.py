@@ -175,7 +175,7 @@ def test_save_replaces_only_saved_views(tmp_path):
 
 
 def test_wrong_arguments_are_refused_with_a_remedy():
-    with pytest.raises(TypeError, match="Expected a recording, got DataFrame"):
+    with pytest.raises(TypeError, match="Expected a Recording, got DataFrame"):
         views.playback(burst().calls)
     with pytest.raises(ValueError, match="requests=0 is invalid"):
         views.explore(burst(), requests=0)
