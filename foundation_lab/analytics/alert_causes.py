@@ -51,9 +51,16 @@ class _Origins:
     """Finds the origins of alerts in a recording."""
 
     def __init__(self, recording: Events) -> None:
-        events = recording.events
-        self._causes, self._names = events["cause"], events["event"]
-        self._first = int(events["sequence"][0])
+        import polars as pl  # noqa: PLC0415  (as above; the other two import it)
+
+        from foundation_lab.recording.parents import causes_of  # noqa: PLC0415
+        from foundation_lab.recording.storage.lookups import columns_at  # noqa: PLC0415
+
+        self._causes = causes_of(recording)
+        # Only the cause of a firing alert is ever named, or else the cause of that one.
+        direct = recording.frame(Firing)["cause"].drop_nulls()
+        named = pl.Series([*direct, *self._causes[direct.to_numpy()].tolist()], dtype=pl.Int64)
+        self._names: dict[int, str] = dict(columns_at(recording, named, ["event"]).iter_rows())
         struck = recording.frame(Struck).select("sequence", "fault_id").iter_rows()
         self._struck: dict[int, str] = dict(struck)
         cleared = recording.frame(Cleared).select("fault_id", "time").iter_rows()
@@ -67,9 +74,9 @@ class _Origins:
 
     def of(self, firing: dict[str, Any]) -> str | None:
         sequence = firing["cause"]
-        if sequence is None or self._names[sequence - self._first] == Pending.event_name:
-            sequence = None if sequence is None else self._causes[sequence - self._first]
-        if sequence is None:
+        if sequence is not None and self._names[sequence] == Pending.event_name:
+            sequence = int(self._causes[sequence])
+        if sequence is None or sequence < 0:
             began = self._pending.get(firing["alert_id"], firing["time"])
             active = [
                 fault
@@ -77,10 +84,10 @@ class _Origins:
                 if reached(start, began) and not reached(end, began)
             ]
             return active[-1] if active else None
-        earlier: int | None = sequence
-        while earlier is not None:
+        earlier = sequence
+        while earlier >= 0:
             if earlier in self._struck:
                 return self._struck[earlier]
-            earlier = self._causes[earlier - self._first]
-        name = self._names[sequence - self._first].removeprefix("foundation.")
+            earlier = int(self._causes[earlier])
+        name = self._names[sequence].removeprefix("foundation.")
         return f"{name} #{sequence}"

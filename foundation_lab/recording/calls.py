@@ -9,7 +9,6 @@ health checks and the holding times of connections are not calls.
 from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final
-from weakref import WeakKeyDictionary
 
 import polars as pl
 
@@ -17,6 +16,7 @@ from foundation_lab import errors
 from foundation_lab.output.memory import free_bytes
 from foundation_lab.recording.call_roles import call_parts, has_role, kinds_with_role
 from foundation_lab.recording.parents import enclosing_calls, spans_of
+from foundation_lab.recording.remembered import forget, if_remembered, remembered
 from foundation_lab.recording.storage.columnwise import conformed, constant, empty
 from foundation_lab.recording.storage.row_numbers import or_null
 from foundation_lab.telemetry.call_parts import FROM_FIELDS
@@ -56,7 +56,6 @@ _FROM_EVENT: Final = {name: SCHEMA[name] for name in SCHEMA if name not in {"cli
 _NUMBERS: Final = ("sequence", "start", "time", "duration")
 _LABELS: Final = ("service", "kind", "outcome")
 _COMPACT: Final = [*_NUMBERS, *_LABELS, "correlation_id", "parent"]
-_COMPACT_CALLS: Final[WeakKeyDictionary[Events, pl.DataFrame]] = WeakKeyDictionary()
 
 _OUTCOME_OF_ERROR: Final = {
     name: each.outcome
@@ -146,16 +145,16 @@ def compact_calls(recording: Events, *, keep: bool = True) -> pl.DataFrame:
         or not any(part.completes for part in parts.values())
     ):
         return recording.calls[_COMPACT]
-    if (calls := _COMPACT_CALLS.get(recording)) is None:
+    if (calls := if_remembered(recording, compact_calls)) is None:
         calls = _with_spans(recording, _merged(list(_compact_batches(recording, parts))), parts)
     if keep:
-        _COMPACT_CALLS[recording] = calls
+        remembered(recording, compact_calls, lambda: calls, for_any_facts=True)
     return calls
 
 
 def forget_compact_calls(recording: Events) -> None:
     """Free the `compact_calls`, before `Recording.calls` replaces them."""
-    _COMPACT_CALLS.pop(recording, None)
+    forget(recording, compact_calls)
 
 
 def clients_of(recording: Events, calls: pl.DataFrame, dtype: Any = pl.String) -> pl.Series:

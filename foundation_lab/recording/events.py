@@ -24,6 +24,12 @@ from foundation_lab.recording.calls import (
 )
 from foundation_lab.recording.dates import dated, indexed
 from foundation_lab.recording.failures.declaring import with_failures
+from foundation_lab.recording.remembered import (
+    if_remembered,
+    once_per_recording,
+    once_per_run,
+    remembered,
+)
 from foundation_lab.recording.schema import STAMPS, Facts, TableFacts
 from foundation_lab.recording.sessions.table import are_sessions, ended_sessions, open_sessions
 from foundation_lab.recording.storage.batches import ROWS, batches_of
@@ -42,7 +48,7 @@ from foundation_lab.recording.time_units import marked_as_seconds
 from foundation_lab.recording.traces.attributes import with_attributes
 from foundation_lab.recording.traces.failures import with_root_errors
 from foundation_lab.recording.work.declared.open_spans import open_requests_or_spans
-from foundation_lab.recording.work.elsewhere import cached_requests, warn_if_work_is_elsewhere
+from foundation_lab.recording.work.elsewhere import warn_if_work_is_elsewhere
 from foundation_lab.recording.work.kinds import REQUESTS, SESSIONS, Work, main_work, stream_named
 from foundation_lab.recording.work.period import period_between
 from foundation_lab.telemetry.event import catalogue, fields_of, is_dotted
@@ -102,12 +108,9 @@ class Events:
         self._parts = parts
         self._digest = digest
         self._integrity: Integrity | None = None
-        self._events: pl.DataFrame | None = None
-        self._frames: dict[str, pl.DataFrame] = {}
         self.facts = facts
         self._versions = versions
         self._keep_alive = keep_alive
-        self._calls: pl.DataFrame | None = None
 
     @classmethod
     def of(cls, recorder: Recorder, facts: Facts) -> Self:
@@ -124,11 +127,17 @@ class Events:
         `cause` and `duration`. Times are in seconds, and `duration` is null for events without one.
         Use `frame` for the fields of a particular event.
         """
-        if self._events is None:
-            self._events = self.lazy().collect().rechunk()
-            if self.facts.time_unit:  # so that analyses show its times in the unit of the run
-                self._events = dataframes.with_facts_of(self, self._events)
-        return dataframes.handed_out(self._events)
+        return dataframes.handed_out(self._all_events())
+
+    @once_per_recording
+    def _all_events(self) -> pl.DataFrame:
+        return self._in_own_unit(self.lazy().collect().rechunk())
+
+    def _in_own_unit(self, events: pl.DataFrame) -> pl.DataFrame:
+        """Return rows of `events` whose times analyses show in the unit of the run."""
+        if self.facts.time_unit:
+            return dataframes.with_facts_of(self, events)
+        return events
 
     def lazy(self) -> pl.LazyFrame:
         """Return `events` as a lazy frame, for recordings that are larger than memory."""
@@ -162,16 +171,16 @@ class Events:
             if rows.width < len(columns):
                 self._columns(name, columns)  # raises the error for an unknown column
             return rows
-        if columns is not None and name not in self._frames:
+        key = "frame", name
+        if columns is not None and if_remembered(self, key) is None:
             return self._lazy_frame_of_event(name, columns).collect().rechunk()
-        if name not in self._frames:
-            rows = (
-                self._lazy_frame_of_event(name).collect()
-                if in_memory is None
-                else in_memory.rows.frame(name)
-            )
-            self._frames[name] = rows.rechunk()
-        frame = self._frames[name]
+
+        def read() -> pl.DataFrame:
+            if in_memory is None:
+                return self._lazy_frame_of_event(name).collect().rechunk()
+            return in_memory.rows.frame(name).rechunk()
+
+        frame = remembered(self, key, read, for_any_facts=True)
         return frame if columns is None else frame.select(columns)
 
     def lazy_frame(self, event: EventName, columns: Sequence[str] | None = None) -> pl.LazyFrame:
@@ -359,16 +368,25 @@ class Events:
         Raises:
             TooLarge: If imported calls do not fit in memory. Use `lazy_calls` or `between`.
         """
-        if self._calls is None:
-            forget_compact_calls(self)
-            calls = calls_of(self)
-            calls = calls if "root_error" in calls else with_root_errors(self, calls, calls)
-            self._calls = dataframes.with_facts_of(self, calls)
-        if self._calls.is_empty():
+        calls = remembered(self, "calls", self._all_calls, for_any_facts=True)
+        if calls.is_empty():
             warn_if_work_is_elsewhere(self, "calls")
-        return dataframes.handed_out(self._calls)
+        return dataframes.handed_out(calls)
 
-    @cached_requests
+    def _all_calls(self) -> pl.DataFrame:
+        forget_compact_calls(self)
+        calls = calls_of(self)
+        if "root_error" not in calls:
+            calls = with_root_errors(self, calls, calls)
+        return dataframes.with_facts_of(self, calls)
+
+    @property
+    def _calls(self) -> pl.DataFrame | None:
+        """The `calls` if they are at hand; some of them can be found for less."""
+        calls: pl.DataFrame | None = if_remembered(self, "calls")
+        return calls
+
+    @property
     def requests(self) -> pl.DataFrame:
         """One row per finished request, with the same columns as `calls`.
 
@@ -400,11 +418,19 @@ class Events:
             >>> recording.requests.height, recording.calls.height > 54
             (54, True)
         """
-        if are_sessions(self._requests):
-            return self._requests
-        return dataframes.with_all_facts_of(self._requests, with_root_errors(self, self._requests))
+        requests = self._requests_with_roots()
+        if requests.is_empty():
+            warn_if_work_is_elsewhere(self, "requests")
+        return dataframes.handed_out(requests)
 
-    @dataframes.cached_frame
+    @once_per_run
+    def _requests_with_roots(self) -> pl.DataFrame:
+        requests = self._requests
+        if are_sessions(requests):
+            return requests
+        return dataframes.with_all_facts_of(requests, with_root_errors(self, requests))
+
+    @property
     def sessions(self) -> pl.DataFrame:
         """One row per finished agent session, such as a vote or an auction.
 
@@ -434,10 +460,14 @@ class Events:
             >>> sessions.select("protocol", "outcome").rows()
             [('majority_vote', 'ok'), ('majority_vote', 'ok')]
         """
+        return dataframes.handed_out(self._ended_sessions())
+
+    @once_per_run
+    def _ended_sessions(self) -> pl.DataFrame:
         ended = dataframes.with_facts_of(self, ended_sessions(self))
         return dataframes.beside_overdue(ended, Work(SESSIONS, self).overdue_text)
 
-    @dataframes.cached_frame
+    @property
     def open_sessions(self) -> pl.DataFrame:
         """One row per agent session that was still in flight at the end of the recording.
 
@@ -454,7 +484,8 @@ class Events:
             >>> sim.recording.open_sessions.select("session_id", "age", "result").rows()
             [('census-1', 5.0, 'reached 3 of 10')]
         """
-        return dataframes.with_facts_of(self, open_sessions(self))
+        rows = remembered(self, open_sessions, lambda: open_sessions(self))
+        return dataframes.with_facts_of(self, rows)
 
     def work(self, kind: str | None = None) -> pl.DataFrame:
         """Return one row per finished work item, such as a request, message or session.
@@ -531,7 +562,8 @@ class Events:
 
         Filter or aggregate the frame, and then collect it with ``engine="streaming"``.
         """
-        return lazy_calls_of(self) if self._calls is None else self._calls.lazy()
+        calls = self._calls
+        return lazy_calls_of(self) if calls is None else calls.lazy()
 
     @reads_times
     def between(self, start: Moment | None = None, end: Moment | None = None) -> Self:
@@ -838,12 +870,14 @@ class Events:
 
     # -- Private -------------------------------------------------------------------------------
 
-    @cached_property
+    @property
+    @once_per_recording
     def _ended_requests(self) -> pl.DataFrame:
         """The rows of `_requests`, by which its unfinished work is judged."""
         return dataframes.with_facts_of(self, requests_of(self))
 
-    @cached_property
+    @property
+    @once_per_run
     def _requests(self) -> pl.DataFrame:
         """The `requests` without their root errors, for which their calls would be needed."""
         if has_calls(self):

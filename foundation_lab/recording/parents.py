@@ -114,6 +114,16 @@ def enclosing_brackets(
     return pl.DataFrame(columns)
 
 
+def nearest_causes(recording: Events, marks: pl.Series) -> Numbers:
+    """Return for each event the nearest of some events in its chain of causes, or -1.
+
+    A chain includes the event itself.
+    """
+    links, marked = causes_of(recording), marks.to_numpy()
+    links[marked] = marked
+    return ends_of_chains(links)[:-1]
+
+
 def causes_of(recording: Events) -> Numbers:
     """Return the cause of each event, or -1. An extra last entry makes -1 its own cause."""
     size = len(recording) + 1

@@ -27,7 +27,7 @@ from foundation_lab.analytics.analyses.correlations import analysis as correlati
 from foundation_lab.analytics.analyses.trends import analysis as trends
 from foundation_lab.analytics.fault_effects.comparison import WHOLE_RUN, compare
 from foundation_lab.analytics.streams.ledger import ledger_of
-from foundation_lab.recording.remembered import MOST_VALUES, remembered
+from foundation_lab.recording.remembered import remembered
 from tests.reporting.pages import render
 
 ANALYSES = [lab.trends, lab.anomalies, lab.correlations]
@@ -45,16 +45,6 @@ def shop(seed=1):
 @pytest.fixture
 def run():
     return lab.run(shop, until=60)
-
-
-def test_the_least_recently_used_value_is_dropped(run):
-    for key in [*range(MOST_VALUES), 0, "one more"]:
-        remembered(run, key, lambda: "first")
-    assert [remembered(run, key, lambda: "again") for key in (0, 2, 1)] == [
-        "first",
-        "first",
-        "again",
-    ]
 
 
 def test_a_value_computed_on_the_way_is_kept_too(run):

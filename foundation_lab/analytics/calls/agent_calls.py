@@ -9,12 +9,13 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-import numpy as np
 import polars as pl
 
 from foundation_lab.recording.call_roles import has_role
 from foundation_lab.recording.calls import SCHEMA
+from foundation_lab.recording.parents import nearest_causes
 from foundation_lab.recording.sessions.table import sessions_of
+from foundation_lab.recording.storage.lookups import columns_at
 from foundation_lab.telemetry.events import coordination
 
 if TYPE_CHECKING:
@@ -53,7 +54,7 @@ def with_agents_as_callers(
     )
     is_inside = pl.col("began") <= pl.col("sequence")
     # The new rows are numbered after the last event, to differ from all calls and sessions.
-    last = max(batch["sequence"][-1] for batch in recording.batches(columns=["sequence"]))
+    last = len(recording) - 1
     made = made.with_columns(
         row=pl.when(is_inside).then("handled").otherwise("sequence").rank("dense") + last
     ).cast({"row": pl.Int64})
@@ -75,39 +76,34 @@ def with_agents_as_callers(
 def _made_by_agents(recording: Events, calls: pl.DataFrame, messages: pl.DataFrame) -> pl.DataFrame:
     """Return the outermost calls of agents, with the `agent` of each."""
     arrivals = recording.frame(coordination.MessageReceived, ["sequence", "message_id", "to"])
-    events = pl.concat(recording.batches(columns=["sequence", "cause", "process"]))
-    events = events.select(
-        "sequence",
-        pl.col("process").cast(pl.String),
-        arrival=_nearest(events, arrivals["sequence"]),
-    )
+    nearest = nearest_causes(recording, arrivals["sequence"])
+    is_own = pl.col("process").is_in(arrivals["to"].unique().implode())
+
+    def places_of(sequences: pl.Series) -> pl.DataFrame:
+        """Return the process of some events, and the arrival that led to each."""
+        events = columns_at(recording, sequences.drop_nulls(), ["process"])
+        arrival = pl.Series(nearest[events["sequence"].to_numpy()], dtype=pl.Int64)
+        return events.with_columns(pl.col("process").cast(pl.String), arrival=arrival)
+
+    # Most calls may have nothing to do with agents, and joining all of them takes much memory.
+    places = places_of(calls["sequence"]).filter(is_own | (pl.col("arrival") >= 0))
+    calls = calls.filter(pl.col("sequence").is_in(places["sequence"].implode()))
+    outer = places_of(calls["parent"])
     handlers = arrivals.join(messages.unique("message_id", keep="last"), on="message_id")
     found = (
         calls.filter(~has_role("client", recording), ~has_role("consumer", recording))
-        .join(events, on="sequence")
-        .join(events, left_on="parent", right_on="sequence", how="left", suffix="_outer")
+        .join(places, on="sequence")
+        .join(outer, left_on="parent", right_on="sequence", how="left", suffix="_outer")
         .filter(pl.col("process").ne_missing(pl.col("process_outer")))
         .join(handlers.select("to", "handled", arrival="sequence"), on="arrival", how="left")
     )
     # An agent's process has its name. A process that the agent starts may have any name, but its
     # causes lead back to the message that the agent is still handling. If the parent's causes lead
     # there too, the call is not the outermost one.
-    is_own = pl.col("process").is_in(arrivals["to"].unique().implode())
     is_outermost = pl.col("arrival").ne_missing(pl.col("arrival_outer"))
     is_delegated = is_outermost & (pl.col("sequence") < pl.col("handled"))
     agent = pl.when(is_own).then("process").when(is_delegated).then("to")
     return found.select(*calls.columns, agent=agent).drop_nulls("agent")
-
-
-def _nearest(events: pl.DataFrame, marks: pl.Series) -> pl.Series:
-    """Return the first of the `marks` in each event's chain of causes, or else its first cause."""
-    sequence = events["sequence"].to_numpy()
-    nearest = np.arange(sequence.max() + 1)
-    nearest[sequence] = events.select(pl.min_horizontal("cause", "sequence")).to_series().to_numpy()
-    nearest[marks.to_numpy()] = marks.to_numpy()
-    while ((further := nearest[nearest]) != nearest).any():  # halves every remaining distance
-        nearest = further
-    return pl.Series(nearest[sequence], dtype=pl.Int64)
 
 
 def _handled_messages(recording: Events) -> pl.DataFrame:

@@ -6,8 +6,7 @@ as that of one session.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
-from typing import Final, cast
+from typing import TYPE_CHECKING, Final, cast
 
 import polars as pl
 
@@ -19,10 +18,15 @@ from foundation_lab.analytics.frames import Frame, Rows, as_polars, require_reco
 from foundation_lab.recording.events import Events
 from foundation_lab.recording.ids import full_id
 from foundation_lab.recording.inputs import opens_paths
+from foundation_lab.recording.parents import nearest_causes
 from foundation_lab.recording.sessions.table import TOO_LATE, sessions_of
 from foundation_lab.telemetry.pattern import StoredName
-from foundation_lab.units.clock import Moment
 from foundation_lab.units.formatting import count_text
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+    from foundation_lab.units.clock import Moment
 
 SCHEMA: Final = {
     "from": pl.String,
@@ -269,13 +273,8 @@ def leading_messages(recording: Events, sequences: Iterable[int]) -> list[str | 
     """Return for each event, by `sequence`, the id of the last message whose arrival led to it."""
     received = _frame(recording, "message_received")
     arrivals = dict(zip(received["sequence"], received["message_id"], strict=True))
-    events = recording.events
-    first = events["sequence"][0] if len(events) else 0
-    leads: list[str | None] = []
-    for sequence, cause in events.select("sequence", "cause").iter_rows():
-        before = None if cause is None or cause < first else leads[cause - first]
-        leads.append(arrivals.get(sequence, before))
-    return [leads[sequence - first] for sequence in sequences]
+    nearest = nearest_causes(recording, received["sequence"])
+    return [arrivals.get(each) for each in nearest[list(sequences)].tolist()]
 
 
 # -- private ---------------------------------------------------------------------------------------

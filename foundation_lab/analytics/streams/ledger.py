@@ -3,17 +3,14 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Sequence
 from dataclasses import replace
-from typing import Any, Final, NamedTuple
-from weakref import WeakKeyDictionary
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 import numpy as np
 import polars as pl
 
 from foundation_lab.measures.items import DECIMALS, Items, State
-from foundation_lab.recording.events import Events
-from foundation_lab.recording.schema import EarlierWork
+from foundation_lab.recording.remembered import remembered
 from foundation_lab.recording.storage.row_numbers import NO_ROW, codes_of, or_null
 from foundation_lab.recording.work.earlier import earlier_than
 from foundation_lab.recording.work.kinds import (
@@ -26,6 +23,12 @@ from foundation_lab.recording.work.kinds import (
     work_named,
     work_of,
 )
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from foundation_lab.recording.events import Events
+    from foundation_lab.recording.schema import EarlierWork
 
 
 class Ledger(NamedTuple):
@@ -43,9 +46,6 @@ class Ledger(NamedTuple):
                 known = outcomes.head(len(seen)).set(pl.Series(seen.is_open), None)
                 items[name] = replace(seen, outcomes=known)
         return self._replace(items=items, horizon=horizon)
-
-
-_ITEMS: Final[WeakKeyDictionary[Events, dict[str, Items]]] = WeakKeyDictionary()
 
 
 def ledger_of(run: Events, only: str | None = None) -> Ledger:
@@ -68,10 +68,7 @@ def ledger_of(run: Events, only: str | None = None) -> Ledger:
 
 def items_of(work: Work) -> Items:
     """Return one kind of work as arrays, cached per recording."""
-    known = _ITEMS.setdefault(work.recording, {})
-    if work.kind.name not in known:
-        known[work.kind.name] = _as_arrays(work)
-    return known[work.kind.name]
+    return remembered(work.recording, (items_of, work.kind.name), lambda: _as_arrays(work))
 
 
 def _as_arrays(work: Work) -> Items:

@@ -5,8 +5,7 @@ from __future__ import annotations
 import math
 from dataclasses import dataclass
 from functools import cached_property, partial
-from typing import Any, Final
-from weakref import WeakKeyDictionary
+from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 import numpy as np
@@ -46,26 +45,22 @@ from foundation_lab.analytics.usage.statistics import (
 from foundation_lab.analytics.usage.surplus import without_surplus
 from foundation_lab.analytics.usage.time_in_system import TimeInSystem, time_in_system
 from foundation_lab.analytics.usage.totals import rows_of_totals
-from foundation_lab.recording.events import Events
 from foundation_lab.recording.excerpt import whole_run
-from foundation_lab.recording.schema import Facts
+from foundation_lab.recording.remembered import forget, once_per_run, remembered
 from foundation_lab.recording.traces.balancers import replicas_of
 from foundation_lab.recording.work.custom_services import doubtful_utilisations, undeclared_services
 from foundation_lab.telemetry.events.simpy import ResourceChanged, is_simpy_model
 from foundation_lab.telemetry.resource_facts import measured
 from foundation_lab.telemetry.store_facts import POOL, QUEUE, StoreFacts
 
+if TYPE_CHECKING:
+    from foundation_lab.recording.events import Events
+
 MOST_SORTED_EVENTS: Final = 2_000_000
 """Above this number of events, summaries and reports use totals, which need little memory."""
 
 _MOST_WINDOWS: Final = 5_000_000
 """The limit on the windows of all resources together. Each needs a few hundred bytes of memory."""
-
-_ROWS: Final[WeakKeyDictionary[Events, tuple[Facts, list[dict[str, Any]]]]] = WeakKeyDictionary()
-_BOTTLENECKS: Final[WeakKeyDictionary[Events, tuple[Facts, Bottleneck]]] = WeakKeyDictionary()
-
-_LAST_HISTORY: Final[WeakKeyDictionary[Events, History]] = WeakKeyDictionary()
-"""A report asks for the same history four times. It is large, so only the last one is kept."""
 
 
 @dataclass(frozen=True)
@@ -212,23 +207,19 @@ def period_of(recording: Events) -> tuple[float, float]:
 
 def usage_rows(recording: Events) -> list[dict[str, Any]]:
     """Return the figures of each resource, which the tables of a summary share."""
-    if recording not in _ROWS or _ROWS[recording][0] is not recording.facts:
-        rows = rows_of_totals(recording) if is_too_large(recording) else Usage.of(recording).rows
-        _ROWS[recording] = recording.facts, rows
-    return _ROWS[recording][1]
+    if is_too_large(recording):
+        return remembered(recording, usage_rows, lambda: rows_of_totals(recording))
+    return remembered(recording, usage_rows, lambda: Usage.of(recording).rows)
 
 
+@once_per_run
 def overview(recording: Events) -> tuple[list[dict[str, Any]], Bottleneck]:
     """Return the `usage_rows` and the bottleneck, which costs several times as much."""
-    if recording not in _BOTTLENECKS or _BOTTLENECKS[recording][0] is not recording.facts:
-        if is_too_large(recording):
-            remedy = "the run is too large for a summary; analytics.resource_usage finds it"
-            found = Bottleneck(None, {}, (remedy,))
-        else:
-            usage = Usage.of(recording)
-            found, _ROWS[recording] = usage.bottleneck, (recording.facts, usage.rows)
-        _BOTTLENECKS[recording] = recording.facts, found
-    return usage_rows(recording), _BOTTLENECKS[recording][1]
+    if is_too_large(recording):
+        remedy = "the run is too large for a summary; analytics.resource_usage finds it"
+        return usage_rows(recording), Bottleneck(None, {}, (remedy,))
+    usage = Usage.of(recording)
+    return remembered(recording, usage_rows, lambda: usage.rows), usage.bottleneck
 
 
 def is_too_large(recording: Events) -> bool:
@@ -244,15 +235,11 @@ def is_too_large(recording: Events) -> bool:
 def release_large_history(recording: Events) -> None:
     """Stop caching the history of a large run, to make room for other tables."""
     if len(whole := whole_run(recording)) > MOST_SORTED_EVENTS:
-        _LAST_HISTORY.pop(whole, None)
+        forget(whole, _history)
 
 
 def _history(recording: Events) -> History:
-    history = _LAST_HISTORY.get(recording)
-    if history is None:
-        _LAST_HISTORY.clear()
-        history = _LAST_HISTORY[recording] = _read_history(recording)
-    return history
+    return remembered(recording, _history, lambda: _read_history(recording))
 
 
 def _read_history(recording: Events) -> History:

@@ -6,23 +6,20 @@ that has not happened yet is infinite. The tables cover the whole run, including
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from functools import wraps
-from typing import TYPE_CHECKING, Final, NamedTuple, TypeVar
-from weakref import WeakKeyDictionary
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 import numpy as np
 import polars as pl
 
 from foundation_lab.recording.entities.arrays import Array, integers, marked, pairs
+from foundation_lab.recording.remembered import once_per_recording
 from foundation_lab.telemetry.entity_facts import EntityFacts
 from foundation_lab.telemetry.events import simpy
 from foundation_lab.telemetry.store_facts import POOL, STAY_FIELDS
 
 if TYPE_CHECKING:
-    from foundation_lab.recording.events import AnyRun, Events
+    from foundation_lab.recording.events import Events
 
-T = TypeVar("T")
 
 SLOT, PUT, GET = range(3)
 """The kinds of request. A get from a pool counts as a request for a slot."""
@@ -32,19 +29,6 @@ _CHANGES: Final = (
     "requested", "granted", "released", "preempted", "withdrawn", "declined", "merged", "returned",
     "lost",
 )  # fmt: skip
-
-
-def once_per_recording(find: Callable[[AnyRun], T]) -> Callable[[AnyRun], T]:
-    """Cache a function's result for the lifetime of a recording, which it must not reference."""
-    found: WeakKeyDictionary[AnyRun, T] = WeakKeyDictionary()
-
-    @wraps(find)
-    def cached(recording: AnyRun) -> T:
-        if recording not in found:
-            found[recording] = find(recording)
-        return found[recording]
-
-    return cached
 
 
 def relations_of(recording: Events) -> EntityFacts:

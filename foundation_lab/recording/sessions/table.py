@@ -7,10 +7,10 @@ and an event belongs to the session with its id that was opened last before it.
 from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
-from weakref import WeakKeyDictionary
 
 import polars as pl
 
+from foundation_lab.recording.remembered import once_per_recording
 from foundation_lab.recording.sessions import legacy as guessed
 from foundation_lab.recording.storage.columnwise import conformed, empty
 from foundation_lab.recording.storage.lookups import columns_at, events_with_ids
@@ -114,10 +114,6 @@ class Sessions(NamedTuple):
         return in_time.with_columns(wait=pl.col("arrived") - pl.col("start"))
 
 
-_FOUND: Final[WeakKeyDictionary[Events, Sessions]] = WeakKeyDictionary()
-_TIMELINES: Final[WeakKeyDictionary[Events, pl.DataFrame]] = WeakKeyDictionary()
-
-
 def timeline_of(recording: Events) -> pl.DataFrame:
     """Return when each session began and how it ended, if possible without reading any messages.
 
@@ -127,11 +123,10 @@ def timeline_of(recording: Events) -> pl.DataFrame:
     return sessions_of(recording).all if guessed.shapes_in(recording) else _timeline(recording)
 
 
+@once_per_recording
 def sessions_of(recording: Events) -> Sessions:
     """Return the sessions and messages of a recording."""
-    if recording not in _FOUND:
-        _FOUND[recording] = _find(recording)
-    return _FOUND[recording]
+    return _find(recording)
 
 
 def ended_sessions(recording: Events) -> pl.DataFrame:
@@ -247,22 +242,21 @@ def _find(recording: Events) -> Sessions:
     return Sessions(rows[[*SCHEMA, *further]], messages)
 
 
+@once_per_recording
 def _timeline(recording: Events) -> pl.DataFrame:
     """Return the numbered `_OPENING` of each session, with its first `_ENDING` and `outcome`."""
-    if recording not in _TIMELINES:
-        shapes = guessed.shapes_in(recording)
-        sent = _sent(recording, shapes) if shapes else pl.DataFrame()
-        opened = _openings(recording, sent, shapes).with_row_index("number")
-        ends = _with_numbers(_endings(recording, sent, shapes), opened)
-        if ends["number"].has_nulls():
-            opened = pl.concat([_earlier_openings(ends), opened.drop("number")]).with_row_index(
-                "number"
-            )
-            ends = _with_numbers(ends.drop("number"), opened).drop_nulls("number")
-        firsts = rows_of(opened["number"].to_numpy(), ends["number"].to_numpy())
-        first_ends = ends[[name for name in _ENDING if name != "session_id"]][or_null(firsts)]
-        _TIMELINES[recording] = opened.hstack(first_ends).with_columns(outcome=_outcome())
-    return _TIMELINES[recording]
+    shapes = guessed.shapes_in(recording)
+    sent = _sent(recording, shapes) if shapes else pl.DataFrame()
+    opened = _openings(recording, sent, shapes).with_row_index("number")
+    ends = _with_numbers(_endings(recording, sent, shapes), opened)
+    if ends["number"].has_nulls():
+        opened = pl.concat([_earlier_openings(ends), opened.drop("number")]).with_row_index(
+            "number"
+        )
+        ends = _with_numbers(ends.drop("number"), opened).drop_nulls("number")
+    firsts = rows_of(opened["number"].to_numpy(), ends["number"].to_numpy())
+    first_ends = ends[[name for name in _ENDING if name != "session_id"]][or_null(firsts)]
+    return opened.hstack(first_ends).with_columns(outcome=_outcome())
 
 
 def _sent(recording: Events, shapes: list[guessed.Shape]) -> pl.DataFrame:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections import Counter, defaultdict
 from typing import TYPE_CHECKING, Final
-from weakref import WeakKeyDictionary
 
 import msgspec
 import polars as pl
@@ -20,6 +19,7 @@ from foundation_lab.recording.calls import (
     requests_of,
     work_on_messages,
 )
+from foundation_lab.recording.remembered import if_remembered, remembered
 from foundation_lab.recording.storage.lookups import columns_at
 from foundation_lab.recording.storage.row_numbers import or_null, rows_of
 from foundation_lab.recording.texts.redaction import each_shown, shown_errors, shown_operation
@@ -50,8 +50,8 @@ _TYPES: Final[dict[frozenset[type], pl.DataType]] = {
 }
 """The type of a column by the types of its values; all others are text."""
 
-_ROUTES: Final[WeakKeyDictionary[Events, pl.Series]] = WeakKeyDictionary()
-"""The routes of the calls of recordings; several parts of a report need them."""
+_ROUTES: Final = "routes"
+"""The key of the remembered routes of all calls; several parts of a report need them."""
 
 
 def with_attributes(recording: Events, calls: pl.DataFrame | None = None) -> pl.DataFrame:
@@ -74,9 +74,10 @@ def with_attribute_columns(recording: Events, calls: pl.DataFrame) -> pl.DataFra
 
 def with_routes(recording: Events) -> pl.DataFrame:
     """Return `Recording.calls` with the column `route`."""
-    if recording not in _ROUTES:
-        _keep_routes(recording, attribute_values(recording, routes.ATTRIBUTES))
-    return recording.calls.with_columns(_ROUTES[recording])
+    known = if_remembered(recording, _ROUTES)
+    if known is None:
+        known = _keep_routes(recording, attribute_values(recording, routes.ATTRIBUTES))
+    return recording.calls.with_columns(known)
 
 
 def with_nodes(recording: Events, calls: pl.DataFrame) -> pl.DataFrame:
@@ -134,7 +135,7 @@ def imported_requests(recording: Events) -> pl.DataFrame:
 
 def read_with_routes(recording: Events, keys: Collection[str]) -> pl.DataFrame:
     """Return `attribute_values`, and prepare `with_routes` in the same costly pass."""
-    if recording in _ROUTES:
+    if if_remembered(recording, _ROUTES) is not None:
         return attribute_values(recording, keys)
     values = attribute_values(recording, dict.fromkeys([*keys, *routes.ATTRIBUTES]))
     if not values.is_empty():
@@ -207,7 +208,7 @@ def columns_of(texts: pl.Series) -> pl.DataFrame:
 # -- Private ---------------------------------------------------------------------------------------
 
 
-def _keep_routes(recording: Events, values: pl.DataFrame) -> None:
+def _keep_routes(recording: Events, values: pl.DataFrame) -> pl.Series:
     """Derive the routes of all calls, given the `attribute_values` that `routes_of` reads."""
     calls = recording.calls
     sources = calls.select(
@@ -215,7 +216,7 @@ def _keep_routes(recording: Events, values: pl.DataFrame) -> None:
     )
     if stated := [name for name in routes.ATTRIBUTES if values[name].count()]:
         sources = add_by_sequence(sources, values.select("sequence", *stated))
-    _ROUTES[recording] = routes.routes_of(sources)
+    return remembered(recording, _ROUTES, lambda: routes.routes_of(sources), for_any_facts=True)
 
 
 def _with_columns(recording: Events, calls: pl.DataFrame) -> pl.DataFrame:

@@ -8,13 +8,13 @@ it waited for. This module infers all of that once per recording.
 from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
-from weakref import WeakKeyDictionary
 
 import numpy as np
 import polars as pl
 
 from foundation_lab.recording.call_roles import has_role
 from foundation_lab.recording.calls import has_consumers
+from foundation_lab.recording.remembered import once_per_recording
 from foundation_lab.recording.traces import agents
 from foundation_lab.recording.traces.missing_spans import adopt_orphans, find_orphans
 from foundation_lab.recording.traces.routes import remove_ids
@@ -41,9 +41,8 @@ _USUALLY: Final = 0.9
 """The share of answers that one service must give to count as the callee of unanswered calls. The
 rest allows for spans that a collector has lost in between."""
 
-_PLACED: Final[WeakKeyDictionary[Events, pl.DataFrame]] = WeakKeyDictionary()
 
-
+@once_per_recording
 def placed_calls(recording: Events) -> pl.DataFrame:
     """Return `Recording.calls`, row by row, with what the whole recording says about each.
 
@@ -62,12 +61,10 @@ def placed_calls(recording: Events) -> pl.DataFrame:
       or a limiter; null for other calls. No span shows a wait for a worker, so `learn` infers it,
       and the views take that of a simulation from its events.
     """
-    if recording not in _PLACED:
-        calls = _add_routes(recording.calls.with_columns(identify_services(recording)))
-        has_spans = calls["parent"].count() or calls["kind"].n_unique() > 1  # a log has neither
-        calls = _repair_spans(calls) if recording.facts.files and has_spans else add_callees(calls)
-        _PLACED[recording] = _add_times(calls, recording)
-    return _PLACED[recording]
+    calls = _add_routes(recording.calls.with_columns(identify_services(recording)))
+    has_spans = calls["parent"].count() or calls["kind"].n_unique() > 1  # a log has neither
+    calls = _repair_spans(calls) if recording.facts.files and has_spans else add_callees(calls)
+    return _add_times(calls, recording)
 
 
 def place_frame(calls: pl.DataFrame) -> pl.DataFrame:

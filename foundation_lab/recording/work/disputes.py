@@ -10,7 +10,7 @@ import polars as pl
 from foundation_lab._interface.literals import literal
 from foundation_lab.recording.calls import IMPORTED, SCHEMA, imported_calls
 from foundation_lab.recording.declared_failures import verdicts_on
-from foundation_lab.recording.entities.tables import once_per_recording
+from foundation_lab.recording.remembered import once_per_recording
 from foundation_lab.recording.schema import CLIENT_ERRORS
 from foundation_lab.recording.traces.attributes import (
     add_by_sequence,

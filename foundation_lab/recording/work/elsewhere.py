@@ -3,32 +3,13 @@
 from __future__ import annotations
 
 import sys
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from foundation_lab.errors import _Notice, warn_without_failing
-from foundation_lab.recording.dataframes import CachedFrame
 from foundation_lab.recording.work.kinds import REQUESTS, main_work
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-    from functools import cached_property
-
-    import polars as pl
-
     from foundation_lab.recording.events import Events
-
-
-def cached_requests(compute: Callable[[Any], pl.DataFrame]) -> cached_property[pl.DataFrame]:
-    """Return `Recording.requests` as a `cached_frame` that is checked each time that it is read."""
-    return _CachedRequests(compute)
-
-
-class _CachedRequests(CachedFrame):
-    def __get__(self, run: Any, owner: type | None = None) -> Any:
-        found = super().__get__(run, owner)
-        if run is not None and not len(found):
-            warn_if_work_is_elsewhere(run, "requests")
-        return found
 
 
 def warn_if_work_is_elsewhere(run: Events, name: str) -> None:

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
-from weakref import WeakKeyDictionary
 
 from foundation_lab.recording.aggregates.aggregates import Aggregates
+from foundation_lab.recording.remembered import remembered
 from foundation_lab.recording.time_units import has_own_clock
 from foundation_lab.recording.work.kinds import kind_named
 from foundation_lab.recording.work.suspects import suspects_in
@@ -16,13 +16,9 @@ if TYPE_CHECKING:
 
     from foundation_lab.recording.events import Events
     from foundation_lab.recording.followed_work import Estimate
-    from foundation_lab.recording.schema import Facts
 
 NEEDS_FUNCTION: Final = "that needs the model function, as in `lab.run(model, until=...)`"
 """Why a simulation that the user holds is not drained."""
-
-_GUESSES: Final[WeakKeyDictionary[Events, tuple[Facts, tuple[Estimate, ...]]]] = WeakKeyDictionary()
-"""A cache, since every analysis needs the estimates and computing them reads all the work."""
 
 
 def estimates_in(run: Events | Aggregates) -> tuple[Estimate, ...]:
@@ -32,9 +28,7 @@ def estimates_in(run: Events | Aggregates) -> tuple[Estimate, ...]:
         return facts.estimates
     if isinstance(run, Aggregates):  # aggregates may still grow
         return _guessed(run)
-    if run not in _GUESSES or _GUESSES[run][0] is not facts:
-        _GUESSES[run] = facts, _guessed(run)
-    return _GUESSES[run][1]
+    return remembered(run, _guessed, lambda: _guessed(run))
 
 
 def _guessed(run: Events | Aggregates) -> tuple[Estimate, ...]:

@@ -12,8 +12,8 @@ from typing import TYPE_CHECKING, Final
 import numpy as np
 import polars as pl
 
-from foundation_lab.recording.entities.tables import once_per_recording
 from foundation_lab.recording.excerpt import whole_run
+from foundation_lab.recording.remembered import once_per_recording
 from foundation_lab.recording.storage.columnwise import conformed
 from foundation_lab.recording.work.rows import CORE
 from foundation_lab.telemetry.events import queue

@@ -7,11 +7,11 @@ Each function returns the work that has ended and the work that is still open, w
 from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
-from weakref import WeakKeyDictionary
 
 import polars as pl
 
 from foundation_lab.recording.excerpt import whole_run
+from foundation_lab.recording.remembered import once_per_recording
 from foundation_lab.recording.sessions.table import TOO_LATE
 from foundation_lab.recording.storage.columnwise import conformed, constant
 from foundation_lab.recording.work.deliveries import deliveries_of
@@ -50,8 +50,6 @@ _EXPORT_DELAY: Final = 5.0
 """The seconds for which OpenTelemetry's SDKs hold spans back by default. The last spans of a
 consumer may be missing from the files for that reason alone."""
 
-_UNANSWERED: Final[WeakKeyDictionary[Events, pl.DataFrame]] = WeakKeyDictionary()
-
 
 def with_core(rows: pl.DataFrame) -> pl.DataFrame:
     """Return rows that begin with the columns of `CORE`; those that they lack are null."""
@@ -60,13 +58,12 @@ def with_core(rows: pl.DataFrame) -> pl.DataFrame:
 
 def unfinished_requests(recording: Events) -> pl.DataFrame:
     """Return the requests of clients that have not ended."""
-    if recording not in _UNANSWERED:
-        _UNANSWERED[recording] = _unanswered_starts(recording)
-    times, clients, ids = _UNANSWERED[recording]
+    times, clients, ids = _unanswered_starts(recording)
     known = {"start": times, "service": clients, "correlation_id": ids, "client": clients}
     return conformed(pl.DataFrame(known), CORE | {"client": pl.String})
 
 
+@once_per_recording
 def _unanswered_starts(recording: Events) -> pl.DataFrame:
     """Return the time, the client and the id of each request that has a start, but no end."""
     events = request.Started.event_name, request.Finished.event_name

@@ -16,6 +16,7 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.recording.parents import causes_of
+from foundation_lab.recording.remembered import remembered
 from foundation_lab.recording.storage.row_numbers import ends_of_chains
 from foundation_lab.telemetry.events import coordination, queue, request
 from foundation_lab.telemetry.pattern import StoredName, dotted
@@ -32,14 +33,21 @@ ANSWERS: Final = (queue.Acknowledged, queue.Rejected, queue.Late)
 
 _ON_BEHALF_OF_MESSAGE: Final = (queue.Delivered, queue.DeadLettered, queue.Dropped, queue.Redriven)
 
-_FOUND: Final[WeakKeyDictionary[Events, Origins]] = WeakKeyDictionary()
+
+_GIVEN: Final[WeakKeyDictionary[Events, Origins]] = WeakKeyDictionary()
+"""The origins of `give_origins`. A cache could not compute them again."""
 
 
 def origins_of(recording: Events) -> Origins:
-    """Return the origins of a recording's events, cached per recording."""
-    if recording not in _FOUND:
-        _FOUND[recording] = Origins(recording)
-    return _FOUND[recording]
+    """Return the origins of a recording's events, which must not be changed."""
+    return _GIVEN.get(recording) or remembered(
+        recording, Origins, lambda: Origins(recording), for_any_facts=True
+    )
+
+
+def give_origins(view: Events, origins: Origins) -> None:
+    """Make `origins_of` return other origins for a copy of a recording."""
+    _GIVEN[view] = origins
 
 
 def sequences(recording: Events, *events: EventName) -> Numbers:
@@ -73,7 +81,7 @@ class Origins:
     """
 
     def __init__(self, recording: Events) -> None:
-        self._recording = ref(recording)  # a strong reference would keep it in `_FOUND` forever
+        self._recording = ref(recording)  # a strong reference would keep it alive in the cache
         self.of_events = np.append(_first_of_each_id(recording), [NO_EVENT])
         messages = self._add_messages_without_ids(recording)
         sessions = self._first_events_of_sessions(recording)

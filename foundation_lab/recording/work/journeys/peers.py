@@ -15,7 +15,13 @@ import polars as pl
 
 from foundation_lab.recording.sessions.table import timeline_of
 from foundation_lab.recording.storage.row_numbers import ends_of_chains
-from foundation_lab.recording.work.journeys.origins import NO_EVENT, origins_of, sequences
+from foundation_lab.recording.work.journeys.origins import (
+    NO_EVENT,
+    Origins,
+    give_origins,
+    origins_of,
+    sequences,
+)
 from foundation_lab.telemetry.events import coordination
 
 if TYPE_CHECKING:
@@ -37,7 +43,7 @@ def with_peer_journeys(run: AnyRun) -> AnyRun | None:
     if not len(openings := openings[origins_of(run).of_events[openings] == NO_EVENT]):
         return None
     view = copy(run)
-    origins = origins_of(view)
+    origins = Origins(view)
     sessions = timeline_of(run).filter(pl.col("opened").is_in(openings.tolist()))
     named = pl.concat(run.frame(event, ["sequence", "session_id"]) for event in _OF_SESSIONS)
     own = named.join(sessions["session_id", "opened"], on="session_id")
@@ -55,4 +61,5 @@ def with_peer_journeys(run: AnyRun) -> AnyRun | None:
     is_within[own["sequence"].to_numpy()] = True
     is_taken = is_within & (origins.of_events == NO_EVENT)
     origins.of_events = np.where(is_taken, roots, origins.of_events)
+    give_origins(view, origins)
     return view
