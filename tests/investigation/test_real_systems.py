@@ -63,7 +63,8 @@ class System:
 
 
 def sentence(recording):
-    return answer(Evidence(recording)).card.headline
+    card = answer(Evidence(recording)).card
+    return " ".join([card.headline, *card.findings])
 
 
 @pytest.mark.parametrize("slow", ["postgresql", "shop"])
@@ -137,7 +138,7 @@ def test_rise_of_traffic_is_the_cause_of_a_full_accept_queue(tmp_path):
     before, during = (float(each[:-2]) for each in found.traffic.split()[3::2])
     assert (before, during) == pytest.approx((6, 18), rel=0.25)
     assert "as in a full accept queue" in repr(found)
-    assert "points to the traffic: requests rose" in sentence(system.recording)
+    assert "probably a rise of traffic: requests rose" in sentence(system.recording)
 
 
 @pytest.mark.parametrize(("slow", "service"), [({1, 2}, "app"), ({2}, "app-2")])
