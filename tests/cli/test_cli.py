@@ -549,7 +549,7 @@ def test_compare_writes_a_figure_and_requires_force_to_replace_it(
     done = command_line(*command, folder=tmp_path)
     assert done.returncode == 0
     assert done.stdout.rstrip().endswith("figure  figure.html")
-    assert "throughput" in (tmp_path / "figure.html").read_text(encoding="utf-8")
+    assert "Successful requests" in (tmp_path / "figure.html").read_text(encoding="utf-8")
     assert command_line(*command, folder=tmp_path).returncode == 2
     assert command_line(*command, "--force", folder=tmp_path).returncode == 0
     wrong = command_line(*command, "--force", "--client", "wep", folder=tmp_path)
