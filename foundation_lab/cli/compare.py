@@ -199,6 +199,9 @@ def _print(results: Results, metrics: list[str], figure: str | None, *, as_json:
             data["summary"] = results.summary(*metrics).to_dicts()
         print_json(data | trust_as_json(results))
         return
-    print_blocks(tables.for_terminal(results, metrics))
+    if results.clients and not several:
+        print_blocks(tables.of_single_runs(results))
+    else:
+        print_blocks(tables.for_terminal(results, metrics))
     if figure is not None:
         show(f"figure  {figure}")
