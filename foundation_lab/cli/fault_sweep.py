@@ -111,11 +111,14 @@ def fault_sweep(
     With --schedules, tries random sequences of faults, and exits with code 1 if one breaks a rule.
     """
     from foundation_lab import lab
+    from foundation_lab.experiments.models.files import reference_in
 
     given, folder = (
         runnable(scenario, model, overrides),
         out or Path("runs", f"{name_of(scenario)}-faults"),
     )
+    if model is None and reference_in(scenario):  # the printed test names it in the same way
+        given = str(scenario)
     options = execution(
         context, scenario, overrides, seed, until, workers, scheduler, folder, warm_up=warm_up
     )

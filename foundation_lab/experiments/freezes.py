@@ -57,17 +57,39 @@ class Freeze(msgspec.Struct, frozen=True):
 
 def freezes_in(run: Recording) -> Iterator[Freeze]:
     """Yield each closed-loop client whose users were frozen for a notable part of their time."""
-    if UsersChanged.event_name not in run.counts:
-        return
-    period = run.facts.warm_up or run.horizon[0], run.horizon[1]
-    every = items_of(Work(REQUESTS, run))
-    changes = run.frame(UsersChanged, ["time", "client", "users", "leaving"])
-    for own in changes.partition_by("client"):
-        client, users = own["client"][0], (own["users"] + own["leaving"]).to_numpy()
-        work = every.of_group(client)
+    period = _period(run)
+    for client, times, users in _users_in(run):
+        work = items_of(Work(REQUESTS, run)).of_group(client)
         work = work[~work.is_lost & (work.end >= period[0])]  # stuck requests count as failed
-        if len(work) and (found := _freeze(client, work, own["time"].to_numpy(), users, period)):
+        if len(work) and (found := _freeze(client, work, times, users, period)):
             yield found
+
+
+def user_seconds_in(run: Recording) -> dict[str, float]:
+    """Return the time that the users of each closed-loop client were present, in total."""
+    return {
+        client: _user_seconds(times, users, _period(run)) for client, times, users in _users_in(run)
+    }
+
+
+def _period(run: Recording) -> tuple[float, float]:
+    return run.facts.warm_up or run.horizon[0], run.horizon[1]
+
+
+def _users_in(run: Recording) -> Iterator[tuple[str, Numbers, Numbers]]:
+    """Yield each closed-loop client, the times at which its users changed, and their numbers."""
+    if UsersChanged.event_name in run.counts:
+        changes = run.frame(UsersChanged, ["time", "client", "users", "leaving"])
+        for own in changes.partition_by("client"):
+            yield (
+                own["client"][0],
+                own["time"].to_numpy(),
+                (own["users"] + own["leaving"]).to_numpy(),
+            )
+
+
+def _user_seconds(times: Numbers, users: Numbers, period: tuple[float, float]) -> float:
+    return float(users @ np.diff(np.clip([*times, period[1]], *period)))
 
 
 def _freeze(
@@ -75,7 +97,7 @@ def _freeze(
 ) -> Freeze | None:
     """Return the freeze of a client whose number of users changed at the given times."""
     start, end = period
-    user_seconds = float(users @ np.diff(np.clip([*times, end], start, end)))
+    user_seconds = _user_seconds(times, users, period)
     slow = work[work.elapsed > _OUTLIER * np.quantile(work.elapsed, 0.9, method="lower")]
     seconds = slow.end - np.maximum(slow.start, start)
     if seconds.sum() <= _NOTABLE * user_seconds:

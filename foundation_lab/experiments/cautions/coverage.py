@@ -29,7 +29,7 @@ from foundation_lab.experiments.metrics import Limit
 from foundation_lab.experiments.outcome import Outcome
 from foundation_lab.prose import Note, code, of_stream
 from foundation_lab.recording.objectives import names
-from foundation_lab.recording.work.kinds import JOURNEYS, MESSAGES, REQUESTS, SESSIONS
+from foundation_lab.recording.work.kinds import JOURNEYS, LEADERLESS, MESSAGES, REQUESTS, SESSIONS
 from foundation_lab.recording.work.leaderless import ELECTED
 from foundation_lab.telemetry.events import queue
 from foundation_lab.units.formatting import count_text, duration_text, number_text, share_text
@@ -433,6 +433,9 @@ class _StreamCheck:
 
     def _uncovered(self, run: Outcome, work: Client) -> int:
         """Return the lost work that was neither handled nor counted by another limit."""
+        is_of_elections = self.stream.kind == SESSIONS.name and set(run.protocols) == {_ELECTION}
+        if is_of_elections and self._cover.on(LEADERLESS.name):  # which counts what they achieve
+            return 0
         if traced := self._traced(run):
             return _lost(work) - sum(each.count for each in traced if self._is_covered(run, each))
         # Without a trace, give the benefit of the doubt. But if 30 jobs failed and only 2 journeys
@@ -541,7 +544,8 @@ class _StreamCheck:
             f"their time waiting for {count_text(worst.requests, 'request')}, and sent nothing "
             "meanwhile"
         )
-        return self._note(statement, "max")
+        longest = max(allowed or 0, float(f"{worst.duration / 2:.2g}"))
+        return self._gap(self._note(statement, "max"), "max", longest)
 
     def _journeys(self, run: Outcome) -> Iterator[tuple[Client, list[_Bound]]]:
         """Yield the journeys of a run that may include this work, each with its limits."""

@@ -24,11 +24,13 @@ from foundation_lab.experiments.cautions.failed_runs import on_estimates
 from foundation_lab.experiments.fault_sweep.trial import Trial
 from foundation_lab.experiments.gating.each_client import limits_for_each, same_limit_on
 from foundation_lab.experiments.metrics import Limit, metric_named
+from foundation_lab.experiments.outcome import LATENCY
 from foundation_lab.prose import Note, code
 from foundation_lab.recording.objectives import names
 from foundation_lab.recording.objectives.declaring import Objective
 from foundation_lab.recording.work.kinds import AGENT_MESSAGES, MESSAGES, SESSIONS
 from foundation_lab.telemetry.events import agent, fault, service, supervisor, workload
+from foundation_lab.units.formatting import share_text
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence
@@ -114,6 +116,10 @@ class Criteria:
         cautions = uncovered_losses([msgspec.structs.replace(run, verdicts=general)], self.limits)
         gaps = [one for one in cautions if isinstance(one, Gap)]
         doubts = [*(one for one in cautions if one not in gaps), *on_estimates({"": [run]})]
+        known = {gap.limit.metric for gap in gaps}
+        of_whole_run = [*self.limits, *(one for each in general for one in limits_in(each))]
+        met = [limit for limit in of_whole_run if limit not in missed]
+        gaps += [gap for gap in _hidden_waits(run, met) if gap.limit.metric not in known]
         gaps = [gap for gap in gaps if gap.limit.metric not in self.ignored]
         missed |= {gap.limit: gap.statement for gap in gaps}
 
@@ -153,6 +159,32 @@ class Criteria:
             met, _, undecided = limit.judge(metric, run)
             return None if met else undecided or metric.text(metric.figure(run))
         return "no value"
+
+
+def _hidden_waits(run: Outcome, limits: Sequence[Limit]) -> Iterator[Gap]:
+    """Yield a gap for each closed loop that meets a latency limit only by sending nothing.
+
+    A limit of 200 ms on p99 lets 1 % of the requests be slow. If two users each wait 3.2 s in a run
+    of 120 s, only two are. But in 6 of their 240 s, or 2.5 %, a new request would have been slow.
+    """
+    for client, present in run.user_seconds.items():
+        sample = run.samples.get(names.join(client, LATENCY))
+        for limit in limits:
+            whose, key = names.split(limit.metric)
+            quantile = names.quantile_of(key)
+            if sample is None or whose != client or not limit.is_upper or quantile is None:
+                continue
+            latencies = sample.batch()
+            waited = float(latencies.weights @ (latencies.values - limit.value).clip(min=0))
+            if waited > (1 - quantile) * present:
+                statement = (
+                    f"{code(client)} users spent {share_text(waited / present)} of their time "
+                    f"waiting beyond the limit on {key}, and sent nothing meanwhile"
+                )
+                metric = names.join(client, "max")
+                note = Note(statement, f"set a limit on {code(metric)}")
+                yield Gap.of(note, metric, max(limit.value, float(f"{sample.high / 2:.2g}")))
+                break
 
 
 def _streams_of(run: Outcome) -> list[str]:

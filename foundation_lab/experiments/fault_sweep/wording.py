@@ -125,15 +125,18 @@ def _tried(found: FaultSweep) -> str:
 
 def _effect(first: Finding, found: FaultSweep) -> str:
     metrics = first_few(map(code, missed_text(first).split(", ")), 2)
-    is_gap = any(gap.limit in first.missed for gap in first.trial.gaps)
+    gaps = [gap.limit.metric for gap in first.trial.gaps if gap.limit in first.missed]
+    missed = f"breaks the limit on {metrics}"
+    if gaps:
+        missed = f"loses work that no limit covers ({metrics})"
+        if all(names.split(metric)[1] == "max" for metric in gaps):
+            missed = f"freezes closed-loop users, who send nothing meanwhile ({metrics})"
     effect = {
         DEFECT: "violates an invariant"
         if first.trial.is_violation
         else "exposes a bug in the model",
         DOWN: f"leaves the system not recovered by {duration_text(found._call.timing.doubled)}",
-        MISSED: f"loses work that no limit covers ({metrics})"
-        if is_gap
-        else f"breaks the limit on {metrics}",
+        MISSED: missed,
     }[first.verdict]
     length = f" lasting {duration_text(first.duration)}" if first.duration else ""
     return f"{_name(first.cell)}{length} {effect}"

@@ -3,8 +3,8 @@
 from functools import partial
 
 import foundation_lab as fl
-from foundation_lab import lab, testing
-from foundation_lab.agents import AgentRegistry, Coordinator, MajorityVote, Network
+from foundation_lab import lab, telemetry, testing
+from foundation_lab.agents import AgentRegistry, Coordinator, Election, MajorityVote, Network
 
 
 def swept(model, *faults, **options):
@@ -93,4 +93,93 @@ def bank(seed=1, *, patience=3, raises=False):
 
     fl.Workload(sim, "web", fl.constant_rate(2), pay)
     testing.monitor(sim, testing.never("bank.charged_twice")).attach()
+    return sim
+
+
+def counter(seed=1, *, is_closed=True):
+    """Two users, or an open loop, send 20 requests per second."""
+    sim = fl.Simulation(seed)
+    db = fl.Backend(sim, "db", concurrency=4, service_time=0.02)
+    if is_closed:
+        fl.ClosedLoop(sim, "users", call=db.request, users=2, think_time=0.08)
+    else:
+        fl.Workload(sim, "users", fl.constant_rate(20), db.request)
+    return sim
+
+
+def raft(seed=1):
+    """`a` wins the first election, and keeps its majority without either follower."""
+
+    def patience(agent):
+        if agent.name == "a" and sim.now < 1:
+            return 0.3
+        return sim.stream(agent.name).uniform(1, 2)
+
+    sim = fl.Simulation(seed)
+    agents = AgentRegistry(sim, network=Network(sim, latency=0.005))
+    election = Election(["a", "b", "c"], timeout=patience, heartbeat=0.25)
+    for name in "abc":
+        agents.register(name, on_start=election.start, behaviour=election.handle)
+    return sim
+
+
+ONCE = telemetry.Invariant(
+    "an order is charged once", "shop.charged", lambda a, b: True, by="order"
+)
+
+
+def till(seed=1, *, bug=False):
+    """`shop` repeats an order until `bank` confirms it. With the bug, a restart wipes bank's list.
+
+    To break it, a confirmation must get lost, and `bank` must restart before the order is repeated.
+    """
+    sim = fl.Simulation(seed)
+    agents = AgentRegistry(sim, network=Network(sim, latency=fl.uniform(0.01, 0.03)))
+
+    def sell(agent):
+        while True:
+            yield 0.3
+            try:
+                yield from agent.request("bank", agent.disk.get("sold", 0), type="pay", timeout=0.2)
+            except fl.TimedOut:
+                continue
+            agent.disk["sold"] = agent.disk.get("sold", 0) + 1
+
+    def charge(agent, message):
+        charged = (agent.ram if bug else agent.disk).setdefault("charged", set())
+        if message.body not in charged:
+            charged.add(message.body)
+            telemetry.emit("shop.charged", order=message.body)
+        agent.reply(message, "paid")
+
+    agents.register("shop", main=sell)
+    agents.register("bank", behaviour=charge)
+    testing.monitor(sim, ONCE).attach()
+    return sim
+
+
+def billing(seed=1, *, bug=False):
+    """A job charges, and then mails a receipt. With the bug, only a cache knows of past charges.
+
+    To break it, a job must fail after its charge, and the cache must be empty when it comes again.
+    """
+    sim = fl.Simulation(seed)
+    ledger, mail = (fl.Backend(sim, name, service_time=0.02) for name in ("ledger", "mail"))
+    seen, charged = fl.Cache(sim, "seen", ttl=999), set()
+    jobs = fl.Queue(sim, "jobs", visibility_timeout=2, max_deliveries=99)
+    orders = iter(range(10**6))
+
+    def charge(order):
+        yield from ledger.request()
+        if bug or order not in charged:
+            charged.add(order)
+            telemetry.emit("shop.charged", order=order)
+
+    def work(message):
+        yield from seen.call(partial(charge, message.body), key=message.body)
+        yield from mail.request()
+
+    fl.Consumer(sim, "biller", jobs, work)
+    fl.Workload(sim, "web", fl.constant_rate(2), lambda: jobs.publish(next(orders)))
+    testing.monitor(sim, ONCE).attach()
     return sim

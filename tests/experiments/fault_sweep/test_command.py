@@ -7,6 +7,7 @@ import pytest
 import foundation_lab as fl
 from foundation_lab import lab
 from tests.cli.running import command_line, refused
+from tests.experiments.fault_sweep import models
 
 LIMITED = ("--at-most", "max=900ms")
 ARGUMENTS = ("fault-sweep", "first_run", "--until", 6, "--seeds", 1, "--workers", 0, *LIMITED)
@@ -52,3 +53,16 @@ def test_run_of_a_recording_keeps_its_injected_faults(keep, tmp_path):
     run.save(tmp_path / "saved")
     done = command_line("run", "saved", "--keep", keep, "--json", folder=tmp_path)
     assert json.loads(done.stdout)["run"]["events"] == len(run)
+
+
+@pytest.mark.parametrize("bug", [True, False])
+def test_schedule_that_breaks_a_rule_fails_the_command(bug, tmp_path):
+    model = f"{models.__file__}:till"
+    options = ["--schedules", 20, "--target", "shop", "--target", "bank", "--set", f"bug={bug}"]
+    arguments = ["fault-sweep", model, "--until", 12, "--workers", 0, "--json", *options]
+    done = command_line(*arguments, folder=tmp_path)
+    answer = json.loads(done.stdout)
+    assert (done.returncode, answer["schedules"], len(answer["rules"])) == (bug, 20, bug)
+    assert (tmp_path / "runs/till-faults/faults.html").exists()
+    for rule in answer["rules"]:
+        assert repr(model) in rule["test"]

@@ -10,7 +10,8 @@ import pytest
 import foundation_lab as fl
 from foundation_lab import lab
 from foundation_lab.agents import Network
-from foundation_lab.errors import InvalidRecording, RunInterrupted
+from foundation_lab.errors import InvalidFile, InvalidRecording, RunInterrupted
+from foundation_lab.experiments.experiment import Experiment
 from foundation_lab.experiments.fault_sweep.cells import Timing
 from tests.experiments.fault_sweep.models import bank, gate_of, kiosk, shop, swept
 
@@ -253,3 +254,43 @@ def test_simulation_that_is_only_built_leaves_no_warning():
             lab.run(workers, until=1, inject=[fl.Crash(service="nobody")])
         gc.collect()
     assert [str(each.message) for each in caught] == []
+
+
+def test_targets_limit_the_cells():
+    found = swept(kiosk, durations=[0.1], targets=["web", "db"], overrides={"timeout": 5}, **ERRORS)
+    assert dict(found.frame["target"].value_counts().rows()) == {"db": 4, "web": 1}
+
+
+def test_ctrl_c_within_a_round_keeps_its_decided_rows_and_names_the_others():
+    def ctrl_c(done, total):
+        if done == 2 + 2:
+            raise KeyboardInterrupt
+
+    faults = fl.Pause(service="db"), CRASH, fl.Pause(service="api")
+    with pytest.warns(RunInterrupted):
+        found = swept(kiosk, *faults, durations=[2], progress=ctrl_c, **ERRORS)
+    assert found.frame["verdict"].to_list() == ["limit missed", "tolerated"]
+    assert found.headline.startswith("Partial result of an interrupted search, with 2 of 3 faults")
+    assert found.cautions == ["Ctrl-C left 1 fault undecided: `api` pause."]
+
+
+def test_total_of_the_progress_never_grows():
+    calls = []
+    options = {"durations": [0.1, 1, 2], "pairs": True, **ERRORS}
+    faults = CRASH, fl.Partition(service="db")
+    found = swept(kiosk, *faults, progress=lambda *each: calls.append(each), **options)
+    totals = [total for _, total in calls]
+    assert totals == sorted(totals, reverse=True)
+    assert all(done < total for done, total in calls[:-1])
+    assert calls[-1] == (found.runs, found.runs)
+
+
+@pytest.mark.parametrize("has_results", [False, True])
+def test_folder_is_not_loaded_as_a_plain_sweep(tmp_path, monkeypatch, has_results):
+    if has_results:  # as up to 0.10.0
+        always = property(lambda _: True, lambda *_: None)
+        monkeypatch.setattr(Experiment, "saves_results", always, raising=False)
+    swept(kiosk, CRASH, durations=[2], out=tmp_path, **ERRORS)
+    assert (tmp_path / "last_results.json").exists() == has_results
+    with pytest.raises(InvalidFile, match="runs of a fault sweep"):
+        lab.load(tmp_path)

@@ -9,9 +9,11 @@ from foundation_lab import lab
 from tests.experiments.fault_sweep.models import (
     answers,
     bank,
+    counter,
     gate_of,
     kiosk,
     panel,
+    raft,
     shop,
     swept,
     uploads,
@@ -262,3 +264,28 @@ def test_a_fault_that_a_failover_hides_has_met_work():
     found = swept(mirrored, CRASH, durations=[0.9], **ERRORS)
     assert "rejected" in found.recording(0).calls["outcome"]
     assert (found.cautions, "no work" in str(found)) == ([], False)
+
+
+def test_closed_loop_breaks_at_the_same_duration_as_an_open_one():
+    """A pause of 0.5 s is slow for 0.5 % of the time, and one of 1 s for 1.3 %."""
+    options = {"at_most": {"p99": 0.2}, "durations": [0.5, 1, 10]}
+    closed = swept(counter, fl.Pause(), **options)
+    opened = swept(counter, fl.Pause(), overrides={"is_closed": False}, **options)
+    assert answers(closed) == answers(opened) == [("db", "limit missed", 1, None)]
+    assert "freezes closed-loop users" in closed.headline
+    assert not gate_of(closed)
+
+
+def test_freeze_is_not_tolerated_without_a_limit_on_latency():
+    found = swept(counter, fl.Pause(), durations=[10], at_most={"error_rate": 0.01})
+    assert found.frame.select("verdict", "missed").rows() == [("limit missed", "users.max")]
+
+
+def test_attempts_of_an_isolated_follower_are_no_lost_work():
+    found = swept(raft, fl.Partition(service="c"), at_most={"leaderless.max": 5})
+    assert (bool(found), found.cautions) == (True, [])
+
+
+def test_headline_says_until_when_it_looked_for_a_recovery():
+    found = swept(kiosk, fl.Partition(service="db"), durations=[1], at_most={"error_rate": 0.02})
+    assert found.headline.endswith("not recovered by 120 s.")

@@ -5,17 +5,19 @@ A search makes hundreds of runs and needs none of their metrics, so it does not 
 
 from __future__ import annotations
 
+import math
 from collections import Counter
 from contextlib import suppress
 from dataclasses import dataclass
+from functools import partial
 from random import Random
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple, cast
 
 from msgspec.structs import replace
 
 from foundation_lab.errors import SimulationFailed
 from foundation_lab.experiments.failures import error_text, line_of
-from foundation_lab.experiments.fault_sweep.schedules.habits import MOST_FAULTS
+from foundation_lab.experiments.fault_sweep.schedules.habits import Cue
 from foundation_lab.experiments.fault_sweep.search import Probe
 from foundation_lab.experiments.models.function import FunctionModel
 from foundation_lab.experiments.outcome import Outcome
@@ -29,16 +31,17 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
     from foundation_lab.experiments.fault_sweep.runner import Models
-    from foundation_lab.experiments.fault_sweep.schedules.habits import Dice, Habit
+    from foundation_lab.experiments.fault_sweep.schedules.habits import Aim, Dice, Habit
     from foundation_lab.recording.schema import Defect
     from foundation_lab.simulation.engine import Simulation
+    from foundation_lab.telemetry import Record
 
 
 class Attempt(Outcome, omit_defaults=True):
-    """The `defects` and `rules` of a run, its `schedule`, and the messages `sent` by type."""
+    """The `defects` and `rules` of a run, its `schedule`, and the count of its `cues`."""
 
     schedule: tuple[Fault, ...] = ()
-    sent: dict[str, int] = {}  # noqa: RUF012  (msgspec copies it)
+    cues: dict[Cue, int] = {}  # noqa: RUF012  (msgspec copies it)
 
 
 class Plan(NamedTuple):
@@ -87,12 +90,16 @@ def _judged(
     except Exception as error:  # noqa: BLE001  (the user's function may raise anything)
         return _without_secrets(models, Outcome(error_text(error)))
     defects = (*result.facts.defects, *raised)
+    cues = {Cue(name, is_message=True): count for name, count in sent.items()}
+    for name, count in result.counts.items():
+        if not name.startswith("foundation."):
+            cues[Cue(name, is_message=False)] = count
     attempt = Attempt(
         digest=result.digest if defects else None,
         defects=defects,
         rules=result.facts._rules,
         schedule=tuple(sorted(faults, key=lambda fault: fault.start)),
-        sent=dict(sent),
+        cues=cues,
     )
     return _without_secrets(models, attempt)
 
@@ -118,35 +125,46 @@ class _Striker:
         self._busy_until: dict[tuple[int, str], float] = {}
 
     def prepare(self, sim: Simulation) -> None:
-        """Schedule the blind faults, and watch the messages for the aimed ones."""
-        for habit in self.habits:
+        """Schedule the blind faults, and watch the cues of the aimed ones."""
+        for number, habit in enumerate(self.habits):
             if habit.aim is None:
-                for fault in self.dice.blind_faults(self.rng, habit):
+                for fault in self.dice.blind_faults(self.rng, habit, tuple(self.faults)):
                     self._schedule(sim, fault)
+            elif not habit.aim.cue.is_message:
+                handler = partial(self._after_event, sim, number, habit.aim)
+                sim.telemetry.attach(
+                    f"habit {number}", habit.aim.cue.name, handler, on_error="raise"
+                )
         sim.telemetry.attach(
-            "fault_sweep",
-            MessageSent,
-            lambda record: self._aim(sim, record.event),
-            on_error="raise",
+            "habits", MessageSent, partial(self._after_message, sim), on_error="raise"
         )
 
-    def _aim(self, sim: Simulation, message: Any) -> None:
+    def _after_event(self, sim: Simulation, number: int, aim: Aim, _record: Record) -> None:
+        self._strike(sim, number, aim, self.rng.choice(self.habits[number].kind.victims), None)
+
+    def _after_message(self, sim: Simulation, record: Record) -> None:
+        message = cast("MessageSent", record.event)
         self.sent[message.type] += 1
-        for number, habit in enumerate(self.habits):
-            aim = habit.aim
-            if aim is None or aim.message != message.type or self._struck[number] >= MOST_FAULTS:
-                continue
-            victim, peer = message.to, message.from_
-            if victim not in habit.kind.victims or (aim.at_sender and peer in habit.kind.victims):
-                victim, peer = peer, victim
-            is_free = self._busy_until.get((number, victim), 0) < sim.now
-            if victim in habit.kind.victims and is_free and self.rng.random() < aim.chance:
-                # A fault that began at this very instant would, in a replay, precede the message.
-                start = sim.now + self.dice.tick + self.rng.uniform(0, aim.lag)
-                if fault := self.dice.fault(self.rng, habit, start, victim, peer):
-                    self._schedule(sim, fault)
-                    self._struck[number] += 1
-                    self._busy_until[number, victim] = start + habit.lasts
+        for number, (kind, _, _, aim) in enumerate(self.habits):
+            if aim is not None and aim.cue == (message.type, True):
+                victim, peer = message.to, message.from_
+                if victim not in kind.victims or (aim.at_sender and peer in kind.victims):
+                    victim, peer = peer, victim
+                if victim in kind.victims:
+                    self._strike(sim, number, aim, victim, peer)
+
+    def _strike(
+        self, sim: Simulation, number: int, aim: Aim, victim: str, peer: str | None
+    ) -> None:
+        habit = self.habits[number]
+        is_free = self._busy_until.get((number, victim), -math.inf) < sim.now
+        if is_free and self._struck[number] < habit.most and self.rng.random() < aim.chance:
+            # A fault that began at this very instant would, in a replay, precede its cue.
+            start = sim.now + self.dice.tick + self.rng.uniform(0, aim.lag)
+            if fault := self.dice.fault(self.rng, habit, start, victim, peer):
+                self._schedule(sim, fault)
+                self._struck[number] += 1
+                self._busy_until[number, victim] = start + habit.lasts
 
     def _schedule(self, sim: Simulation, fault: Fault) -> None:
         with suppress(ValueError):  # the target has left, or does not exist with this seed

@@ -8,8 +8,9 @@ Most habits of agents are *aimed*: they strike the sender or the receiver just a
 message, such as a vote. The moments that matter are milliseconds long, and follow a message. Other
 bugs are found sooner by blind faults, so there are both.
 
-Services get only a few faults. Their bugs need no precise moment, and a run in which they collapse
-takes many times as long.
+Services get only a few long faults, because a run in which they collapse takes many times as long.
+So few would seldom meet, and they are made to follow each other. Their habits can aim at the
+model's own events, to strike between an effect such as a charge and its acknowledgement.
 """
 
 from __future__ import annotations
@@ -41,11 +42,16 @@ _CHANCES: Final[Sequence[tuple[set[Family], float]]] = (
 )
 """The chance of a habit from some families. Most bugs need the network and a node to fail."""
 
-MOST_FAULTS: Final = 100
+_MOST_FAULTS: Final = 100
 """The faults of one habit. With at most 8, a third as many schedules found a planted bug."""
 
 _MOST_ON_SERVICES: Final = 5
-_AIMED: Final = 0.7
+_MOST_BRIEF_ON_SERVICES: Final = 25
+_AIMED: Final[Mapping[Family, float]] = {"network": 0.7, "agents": 0.7, "services": 0.3}
+_BRIEF_CRASHES: Final = 0.7
+_OTHER_BRIEF: Final = 0.1
+_FOLLOWING: Final = 0.6
+"""The share of the faults of services that begin during or just after one of another habit."""
 
 # The times are shares of the run's length, from the shortest to the longest.
 _BRIEF: Final = (1e-4, 1e-2)
@@ -56,10 +62,17 @@ _LAG: Final = (5e-4, 2e-2)
 _QUIET_START: Final = 0.02
 
 
-class Aim(NamedTuple):
-    """The `message` type after which a habit strikes, with some `chance` and within some `lag`."""
+class Cue(NamedTuple):
+    """What a habit can aim at: a type of message, or else an event that the model emits itself."""
 
-    message: str
+    name: str
+    is_message: bool
+
+
+class Aim(NamedTuple):
+    """The `cue` after which a habit strikes, with some `chance` and within some `lag`."""
+
+    cue: Cue
     at_sender: bool
     chance: float
     lag: float
@@ -72,6 +85,11 @@ class Habit(NamedTuple):
     lasts: float
     times: int
     aim: Aim | None = None
+
+    @property
+    def most(self) -> int:
+        """The faults after which an aimed habit stops, however often its cue comes."""
+        return self.times if self.kind.family == "services" else _MOST_FAULTS
 
 
 @dataclass(frozen=True)
@@ -90,8 +108,8 @@ class Dice:
     end: float
     durations: Sequence[float] | None
 
-    def habits(self, rng: Random, sent: Mapping[str, float]) -> list[Habit]:
-        """Return the habits of a schedule, given the usual number of messages of each type."""
+    def habits(self, rng: Random, cues: Mapping[Cue, float]) -> list[Habit]:
+        """Return the habits of a schedule, given how often each cue usually comes."""
         kinds: list[Kind] = []
         while not kinds:
             for families, chance in _CHANCES:
@@ -100,17 +118,20 @@ class Dice:
                     (kind,) = rng.choices(usable, [kind.weight for kind in usable])
                     if kind.family != "services" or kind not in kinds:
                         kinds.append(kind)
-        return [self._habit(rng, kind, sent) for kind in kinds]
+        return [self._habit(rng, kind, cues) for kind in kinds]
 
-    def blind_faults(self, rng: Random, habit: Habit) -> list[Fault]:
-        """Return the faults of a habit without an aim."""
-        first = self.timing.since + _QUIET_START * self._length
-        last = self.end
+    def blind_faults(self, rng: Random, habit: Habit, others: Sequence[Fault]) -> list[Fault]:
+        """Return the faults of a habit without an aim, given those of `others` so far."""
+        first, last = self.timing.since + _QUIET_START * self._length, self.end
         if self.durations is not None or own_length(habit.kind.fault):  # it cannot be cut short
             last -= habit.lasts
         faults: list[Fault] = []
         for _ in range(habit.times):
-            start = habit.kind.fault.start or rng.uniform(first, last)
+            start = rng.uniform(first, last)
+            if habit.kind.family == "services" and others and rng.random() < _FOLLOWING:
+                other = rng.choice(others)
+                start = other.start + rng.uniform(0, 2 * (own_length(other) or habit.lasts))
+            start = habit.kind.fault.start or start
             if fault := self.fault(rng, habit, start, rng.choice(habit.kind.victims)):
                 faults.append(fault)
         return faults
@@ -153,30 +174,33 @@ class Dice:
         """The precision of all times: 0.1 ms in a run of 30 s."""
         return 10.0**-self._digits
 
-    def _habit(self, rng: Random, kind: Kind, sent: Mapping[str, float]) -> Habit:
-        is_brief = rng.random() < 0.1
-        if isinstance(kind.fault, Crash) and kind.family == "agents":
-            is_brief = rng.random() < 0.7
+    def _habit(self, rng: Random, kind: Kind, cues: Mapping[Cue, float]) -> Habit:
+        is_of_services = kind.family == "services"
+        is_brief = rng.random() < (
+            _BRIEF_CRASHES if isinstance(kind.fault, Crash) else _OTHER_BRIEF
+        )
         lasts = self._some(rng, _BRIEF if is_brief else _LONG)
-        if self.durations is not None:
-            lasts = rng.choice(self.durations)
-        lasts = own_length(kind.fault) or lasts
+        if self.durations is not None or own_length(kind.fault) is not None:
+            is_brief, lasts = False, own_length(kind.fault) or rng.choice(self.durations or [lasts])
         if kind.fault.start:
             return Habit(kind, lasts, 1)
-        if kind.family == "services":
-            return Habit(kind, lasts, rng.randint(1, _MOST_ON_SERVICES))
+        if is_of_services:
+            times = rng.randint(1, _MOST_BRIEF_ON_SERVICES if is_brief else _MOST_ON_SERVICES)
+        else:  # at most, the faults would fill the time one and a half times over
+            most = min(_MOST_FAULTS, 1.5 * (self.end - self.timing.since) / lasts)
+            times = max(1, round(most * rng.uniform(0.2, 1)))
 
-        # At most, the faults would fill the time one and a half times over.
-        most = min(MOST_FAULTS, 1.5 * (self.end - self.timing.since) / lasts)
-        times = max(1, round(most * rng.uniform(0.2, 1)))
-        if not sent or rng.random() > _AIMED:
+        usable = [cue for cue in cues if cue.is_message != is_of_services]
+        if not usable or rng.random() > _AIMED[kind.family]:
             return Habit(kind, lasts, times)
         # The square root gives a rare vote a chance beside a thousand heartbeats.
-        (message,) = rng.choices(list(sent), [math.sqrt(count) for count in sent.values()])
-        # Messages come in bursts, and a victim that is being struck is spared, so aim more often.
-        chance = 6 ** rng.random() * times / sent[message]
-        aim = Aim(message, rng.random() < 0.5, chance, self._some(rng, _LAG))
-        return Habit(kind, lasts, times, aim)
+        (cue,) = rng.choices(usable, [math.sqrt(cues[cue]) for cue in usable])
+        chance = times / cues[cue]
+        if cue.is_message:  # they come in bursts, most of which find their victim struck already
+            chance *= math.pow(6, rng.random())
+        return Habit(
+            kind, lasts, times, Aim(cue, rng.choice([True, False]), chance, self._some(rng, _LAG))
+        )
 
     def _some(self, rng: Random, shares: tuple[float, float]) -> float:
         """Return a time, in which each order of magnitude is equally likely."""

@@ -26,7 +26,7 @@ from random import Random
 from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias
 
 from foundation_lab.experiments.fault_sweep.schedules.attempt import Attempt, Plan, drawn, replayed
-from foundation_lab.experiments.fault_sweep.schedules.habits import Dice, Habit
+from foundation_lab.experiments.fault_sweep.schedules.habits import Cue, Dice, Habit
 from foundation_lab.experiments.fault_sweep.search import Probe
 from foundation_lab.experiments.fault_sweep.trial import misses_beyond
 from foundation_lab.experiments.metrics import Limit
@@ -46,7 +46,7 @@ if TYPE_CHECKING:
 Rule: TypeAlias = str | Limit
 
 _SURVEYS: Final = (1, 8, 32)
-"""After so many schedules, the aims are updated, because some types of message need a fault."""
+"""After so many schedules, the aims are updated, because some cues come only after a fault."""
 
 _BEFORE_LIMITS: Final = 0.6
 """The share of a run in which there are faults, if limits are judged in its last quarter. Without
@@ -119,7 +119,7 @@ class ScheduleSearch:
         self._dice = Dice(menu, timing, timing.periods[0][0], durations)
         self.most_runs = len(seeds) * (1 + _RUNS_PER_LIMIT_CHECK) + _SHRINKING_RUNS
         self.limits: list[Limit] = []
-        self._sent: dict[str, list[int]] = defaultdict(list)
+        self._cues: dict[Cue, list[int]] = defaultdict(list)
         self.tried = 0
         self.best: dict[Rule, Hit] = {}
         self.hits: dict[Rule, list[Hit]] = defaultdict(list)
@@ -151,12 +151,12 @@ class ScheduleSearch:
     # -- Searching -----------------------------------------------------------------------------
 
     def _try(self, numbers: range) -> None:
-        sent = {name: sum(counts) / len(counts) for name, counts in sorted(self._sent.items())}
+        cues = {cue: sum(counts) / len(counts) for cue, counts in sorted(self._cues.items())}
         plans = []
         for number in numbers:
             seed = self._seeds[number]
             rng = Random(f"schedule {number} {seed}")  # noqa: S311  (no secret)
-            plans.append(Plan(self._dice.habits(rng, sent), f"faults {number} {seed}", seed))
+            plans.append(Plan(self._dice.habits(rng, cues), f"faults {number} {seed}", seed))
         # Limits need further runs, and Ctrl-C should find few schedules half judged.
         size = self._runner.at_once if self.limits else len(plans)
         for first in range(0, len(plans), size):
@@ -213,8 +213,8 @@ class ScheduleSearch:
         return Hit(limit, probe, digest=trial.digest)
 
     def _learn_from(self, attempt: Attempt) -> None:
-        for name, messages in attempt.sent.items():
-            self._sent[name].append(messages)
+        for cue, times in attempt.cues.items():
+            self._cues[cue].append(times)
         for name, events in attempt.rules.items():
             self.tested[name] = None if events is None else events + (self.tested.get(name) or 0)
 
