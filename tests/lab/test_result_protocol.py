@@ -23,6 +23,7 @@ RESULTS = {
     "Best": lambda: depot_sweep().best("p99"),
     "Verdicts": lambda: lab.gate("first_run", seeds=2, at_most={"p99": 2}, **SHORT),
     "FaultSweep": lambda: lab.fault_sweep("first_run", seeds=1, durations=[1], **SHORT),
+    "FaultSchedules": lambda: lab.fault_sweep("first_run", schedules=2, **SHORT),
     "Explanation": lambda: lab.explain(charged_twice()),
     "Found": lambda: lab.find(
         "first_run", "services.db.concurrency", [4], "p99", at_most=9, max_runs=40, **SHORT

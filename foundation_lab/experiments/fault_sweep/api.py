@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 import sys
 from itertools import cycle, islice
-from typing import TYPE_CHECKING, Any, Final, cast
+from typing import TYPE_CHECKING, Any, Final, cast, overload
 
 from foundation_lab._interface.suggestions import explains_options
 from foundation_lab.errors import ignoring_warnings
@@ -54,6 +54,10 @@ _LONG_SEARCH: Final = 100
 _SEEDS: Final = 3
 
 
+@overload
+def fault_sweep(model: Runnable, *, schedules: None = None, **options: Any) -> FaultSweep: ...
+@overload
+def fault_sweep(model: Runnable, *, schedules: int, **options: Any) -> FaultSchedules: ...
 @explains_options(Experiment)
 def fault_sweep(
     model: Runnable,

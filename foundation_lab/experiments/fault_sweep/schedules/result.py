@@ -173,7 +173,7 @@ class FaultSchedules(Result):
             yield text.partition(COUNTEREXAMPLE)[0]
             yield f"to see why, call {code('lab.explain(result.recording(0))')}"
         else:
-            yield f"to see why, call {code('lab.overview(result.recording(0))')}"
+            yield f"to see why, call {code('lab.impact(result.recording(0))')}"
 
     def _blocks(self) -> Sequence[Block]:
         return with_test(self._card, [row.test for row in self._rows])
