@@ -96,7 +96,8 @@ def test_only_the_chosen_targets_faults_durations_and_seeds_are_used():
     assert searched(watched, 8, targets=["bank"], **options)
     faults = [sim.recording.faults for sim in runs[1:]]
     rows = [row for frame in faults for row in frame.to_dicts()]
-    assert {(row["service"], row["fault"]) for row in rows} == {("bank", "pause"), ("bank", "crash")}
+    assert {row["service"] for row in rows} == {"bank"}
+    assert {row["fault"] for row in rows} == {"pause", "crash"}
     assert {round(row["end"] - row["start"], 6) for row in rows} == {0.25}
     assert max(row["end"] for row in rows) <= 9
     assert {sim.seed for sim in runs[1:]} == {7, 9}

@@ -10,7 +10,6 @@ from collections import Counter
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
-from random import Random
 from typing import TYPE_CHECKING, Any, NamedTuple, cast
 
 from msgspec.structs import replace
@@ -25,10 +24,12 @@ from foundation_lab.faults import Fault
 from foundation_lab.faults.injection import schedule_faults
 from foundation_lab.faults.targets import targets_named
 from foundation_lab.simulation.ending.ending import Breach, as_defects
+from foundation_lab.simulation.streams import Streams
 from foundation_lab.telemetry.events.coordination import MessageSent
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
+    from random import Random
 
     from foundation_lab.experiments.fault_sweep.runner import Models
     from foundation_lab.experiments.fault_sweep.schedules.habits import Aim, Dice, Habit
@@ -45,10 +46,10 @@ class Attempt(Outcome, omit_defaults=True):
 
 
 class Plan(NamedTuple):
-    """What decides a run: its habits, the `key` of its random faults, and the model's seed."""
+    """What decides a run: its habits, the random `stream` of its faults, and its seed."""
 
     habits: Sequence[Habit]
-    key: str
+    stream: str
     seed: int
 
 
@@ -63,7 +64,8 @@ def drawn(models: Models, dice: Dice, plan: Plan, until: float | None, seed: int
 
     A model function runs only `until` a time, if there is one.
     """
-    model, striker = models.usual, _Striker(dice, plan.habits, Random(plan.key))  # noqa: S311
+    model = models.usual
+    striker = _Striker(dice, plan.habits, Streams(seed).new(plan.stream))
 
     def run() -> Any:
         if not isinstance(model, FunctionModel):

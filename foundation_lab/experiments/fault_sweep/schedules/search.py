@@ -22,7 +22,6 @@ from collections import Counter, defaultdict
 from dataclasses import replace
 from functools import partial
 from itertools import count, islice
-from random import Random
 from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias
 
 from foundation_lab.experiments.fault_sweep.schedules.attempt import Attempt, Plan, drawn, replayed
@@ -32,6 +31,7 @@ from foundation_lab.experiments.fault_sweep.trial import misses_beyond
 from foundation_lab.experiments.metrics import Limit
 from foundation_lab.experiments.shrinking import BUDGET, broken_at, without_spare_faults
 from foundation_lab.faults.as_code import as_code
+from foundation_lab.simulation.streams import Streams
 from foundation_lab.units.formatting import count_text
 
 if TYPE_CHECKING:
@@ -155,8 +155,8 @@ class ScheduleSearch:
         plans = []
         for number in numbers:
             seed = self._seeds[number]
-            rng = Random(f"schedule {number} {seed}")  # noqa: S311  (no secret)
-            plans.append(Plan(self._dice.habits(rng, cues), f"faults {number} {seed}", seed))
+            rng = Streams(seed).new(f"fault habits {number}")
+            plans.append(Plan(self._dice.habits(rng, cues), f"fault schedule {number}", seed))
         # Limits need further runs, and Ctrl-C should find few schedules half judged.
         size = self._runner.at_once if self.limits else len(plans)
         for first in range(0, len(plans), size):
@@ -264,7 +264,7 @@ class ScheduleSearch:
             if _weight(best) <= _LIGHT:
                 break
             plans = [
-                Plan(hit.habits, f"lighter {number}", self._seeds[number % len(self._seeds)])
+                Plan(hit.habits, f"lighter faults {number}", self._seeds[number % len(self._seeds)])
                 for number in islice(numbers, size)
             ]
             until = best.time if self._dice.timing.since < best.time < math.inf else None
