@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+from bisect import bisect_right
 from collections.abc import Iterable, Sequence
 from typing import Final, NamedTuple
 
@@ -35,6 +36,8 @@ UNITS = (
 
 SECOND: Final = UNITS[2]
 
+_FIRST_USES: Final = [unit.seconds * (3 if unit.seconds > 1 else 1) for unit in UNITS]
+
 _PERIODS_OF_RATES: Final = {SECOND: "second", UNITS[4]: "hour", UNITS[5]: "day"}
 """Minutes are left out, so that the rates in one table seldom have different units."""
 
@@ -50,9 +53,9 @@ def unit_of(longest: float) -> Unit:
     >>> [unit_of(seconds).symbol for seconds in (0.002, 0.9, 90.0, 180.0, 7200.0)]
     ['ms', 'ms', 's', 'min', 'min']
     """
-    fitting = [unit for unit in UNITS if longest >= unit.seconds * (3 if unit.seconds > 1 else 1)]
-    smallest = SECOND if longest == 0 else UNITS[0]
-    return fitting[-1] if fitting else smallest
+    if longest >= _FIRST_USES[0]:
+        return UNITS[bisect_right(_FIRST_USES, longest) - 1]
+    return SECOND if longest == 0 else UNITS[0]
 
 
 def duration_text(seconds: float | None) -> str:
@@ -158,7 +161,8 @@ def number_text(value: float | None) -> str:
         return f"{value:.3g}"
     if isinstance(value, int) or abs(value) >= _FULL:
         return f"{value:,.0f}"
-    return f"{float(f'{value:.3g}'):,.10g}"
+    text = f"{value:.3g}"
+    return f"{float(text):,.10g}" if "e" in text else text
 
 
 def value_text(value: float, *, is_seconds: bool) -> str:

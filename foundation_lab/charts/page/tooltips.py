@@ -10,6 +10,7 @@ Positions are shares of the panel, from the left and from the bottom.
 
 from __future__ import annotations
 
+import math
 from collections import defaultdict
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
@@ -133,9 +134,9 @@ def _is_curve(mark: Mark, x: Ruler, y: Ruler) -> bool:
 def _text(mark: Mark, n: int, values: Sequence[float], ruler: Ruler) -> str:
     """Return the words on a point, given its value and perhaps the ends of its interval."""
     parts = [mark.texts[n]] if len(mark.texts) else []
-    if mark.shows_values and ruler.scale.axis.is_visible and np.isfinite(values[0]):
-        value, *ends = (ruler.amount(each, mark.unit) for each in values)
-        has_interval = np.isfinite(values).all() and len(set(ends)) > 1
+    if mark.shows_values and ruler.scale.axis.is_visible and math.isfinite(values[0]):
+        value, *ends = [ruler.amount(each, mark.unit) for each in values]
+        has_interval = len(set(ends)) > 1 and all(map(math.isfinite, values))
         parts.append(f"{value} [{', '.join(ends)}]" if has_interval else value)
     lines = ": ".join(filter(None, parts)).split("\n")
     return "\n".join(shortened(line, LONGEST_TOOLTIP) for line in lines)
@@ -147,8 +148,9 @@ def _request(requests: Sequence[Request | None], n: int) -> Request | None:
 
 def _without(text: str, *known: str) -> str:
     """Remove what the tooltip says already. A text may repeat it for plotly, which does not."""
-    for each in filter(None, known):
-        text = text.removeprefix(f"{each}: ").removeprefix(f"{each}, ")
+    for each in known:
+        if each and text.startswith(each):
+            text = text.removeprefix(f"{each}: ").removeprefix(f"{each}, ")
     return text
 
 

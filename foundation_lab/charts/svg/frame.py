@@ -7,6 +7,7 @@ positions in percent, and keep their size. So the report can resize and zoom a p
 from __future__ import annotations
 
 import math
+from itertools import pairwise
 from typing import TYPE_CHECKING, Final, assert_never
 
 import numpy as np
@@ -180,11 +181,11 @@ class Frame:
 
     def _heat(self, heat: Heat, xs: Numbers, ys: Numbers) -> str:
         steps = colour_scale.steps_of(heat)
-        areas = []
+        areas, columns, rows = [], list(pairwise(xs.tolist())), list(pairwise(ys.tolist()))
         for step in np.unique(steps[np.isfinite(steps)]):
             cells = (
-                elements.rectangle(xs[column : column + 2], ys[row : row + 2])
-                for row, column in np.argwhere(steps == step)
+                elements.rectangle(columns[column], rows[row])
+                for row, column in np.argwhere(steps == step).tolist()
             )
             areas.append(elements.area("".join(cells), colour_scale.shade(heat, step)))
         x_middles, y_middles = (xs[:-1] + xs[1:]) / 2, (ys[:-1] + ys[1:]) / 2
