@@ -15,9 +15,9 @@ from foundation_lab import (
     exponential,
     lab,
 )
-from foundation_lab.charts.svg.time_axis import Windows
 from foundation_lab.reporting import charts, views
 from foundation_lab.reporting.views.activity import activity
+from foundation_lab.reporting.views.windows import Windows
 
 END, WINDOW = 60, 10
 IS_OK = pl.col("outcome") == "ok"

@@ -10,6 +10,7 @@ import polars as pl
 
 from foundation_lab.analytics.changes.changed_metrics import Move
 from foundation_lab.analytics.changes.populations import NAMES
+from foundation_lab.analytics.changes.ranking import FAILURES
 from foundation_lab.analytics.changes.wording import panel_title, unit_of
 from foundation_lab.measures.metrics import KEY_PERCENTILES
 from foundation_lab.recording.aggregates import intervals
@@ -63,6 +64,9 @@ def panels_of(found: Overview, course_of: Callable[[Contrast, str], pl.DataFrame
             for metric in (*KEY_PERCENTILES, "error_rate")
             if row.has_outcomes or metric != "error_rate"
         ]
+    elif len(moves) == 1 and moves[0].metric in FAILURES and "wait" in moves[0].row.values:
+        # Failures can make latency look better. The time in system includes work that was cut off.
+        moves += [Move(each.row, "wait") for each in found.doubts if each.row == moves[0].row][:1]
     panels = []
     for move in moves:
         if move.row.stream is not None:

@@ -37,6 +37,7 @@ if TYPE_CHECKING:
     from foundation_lab.charts.drawing.chart import Chart
     from foundation_lab.charts.drawing.marks import Symbol, Value
     from foundation_lab.charts.drawing.timeline import Timeline
+    from foundation_lab.recording.dataframes import Backdrop
 
 MANY_BANDS: Final = 60
 """The number of faults above which occurrences close to each other are drawn as one band."""
@@ -67,24 +68,30 @@ _MARKER_ROWS: Final = 3
 
 
 def faults_of(time: Timeline) -> tuple[list[Fault], list[str]]:
-    """Return the faults within a time axis by their start, and notes on those that are left out."""
-    first, last = time.axis.range
-    if time.backdrop is None or not time.backdrop.injected or first is None:
+    """Return `faults_between` the ends of an axis, at their positions on it."""
+    if time.axis.range[0] is None:
         return [], []
-    every = fault_spans(time.backdrop)
-    is_within = (time.at(every["start"]) <= last) & (time.at(every["end"]) >= first)
-    spans = bands = every.filter(pl.Series(is_within))
+    faults, notes = faults_between(time.backdrop, time.begin, time.begin + time.span)
+    return [Fault(kind, service, *time.at(span)) for kind, service, *span in faults], notes
+
+
+def faults_between(
+    run: Backdrop | None, first: float, last: float
+) -> tuple[list[Fault], list[str]]:
+    """Return the faults between two seconds by their start, and notes on those left out."""
+    if run is None or not run.injected:
+        return [], []
+    spans = bands = fault_spans(run).filter(pl.col("start") <= last, pl.col("end") >= first)
     notes = []
     if spans.height > MANY_BANDS:
-        begin, end = time.backdrop.horizon
-        bands = merge_spans(spans, ["service", "kind", "plan"], (end - begin) / MAX_BANDS)
+        bands = merge_spans(spans, ["service", "kind", "plan"], (last - first) / MAX_BANDS)
         if bands.height < spans.height:
             notes.append(f"{spans.height:,} faults, adjacent ones merged")
     longest = bands.sort("duration", descending=True, maintain_order=True).head(MAX_BANDS)
     if longest.height < bands.height:
         notes.append(f"the longest {longest.height} of {bands.height:,} faults")
     shown = longest.sort("start", maintain_order=True)
-    starts, ends = (np.clip(time.at(shown[end]), first, last) for end in ("start", "end"))
+    starts, ends = (shown[end].clip(first, last) for end in ("start", "end"))
     return list(map(Fault, shown["kind"], shown["service"], starts, ends)), notes
 
 
@@ -125,12 +132,12 @@ def with_periods(chart: Chart, name: str, periods: Sequence[tuple[float, float]]
     return replace(chart, guides=[*boxes, *chart.guides])
 
 
-def bands_of(chart: Chart) -> dict[tuple[Value, Value], str]:
+def bands_of(faults: Sequence[Fault]) -> dict[tuple[Value, Value], str]:
     """Return the label of each period with a fault; faults of the same period share one."""
     at_once: dict[tuple[Value, Value], list[Fault]] = {}
-    for fault in chart.faults:
+    for fault in faults:
         at_once.setdefault((fault.start, fault.end), []).append(fault)
-    return {span: label_of(faults) for span, faults in at_once.items()}
+    return {span: label_of(own) for span, own in at_once.items()}
 
 
 def with_incidents_drawn(chart: Chart) -> Chart:
@@ -170,7 +177,7 @@ def _bands(chart: Chart) -> list[_Band]:
     All labels stand in one line. They are the names if these fit, and otherwise numbers that the
     legend explains. If not even numbers fit, only the legend names the faults.
     """
-    at_once = bands_of(chart)
+    at_once = bands_of(chart.faults)
     names = list(at_once.values())
     numbers = {name: str(number) for number, name in enumerate(dict.fromkeys(names), 1)}
     boxes = [period(*span, FAULT_FILL, outline=_FAULT_OUTLINE, panel=None) for span in at_once]

@@ -61,6 +61,7 @@ _PRINTED_HEIGHT: Final = 900
 _USUAL_TEXT: Final = 0.92
 """The share of `text_width`, which is an upper bound, that a name takes."""
 
+_SHORTEST_CUT: Final = 6
 _LONGEST_NOTES: Final = 1_000
 
 _ZOOM_CONTROL: Final = (
@@ -265,13 +266,19 @@ def _y_axis(cell: _Cell) -> str:
     ticks, indents = cell.ticks, _indents(cell)
     texts = [_in_lines(tick.text) for tick in ticks]
     if cell.y.has_names:  # where room is short, the start of a name gives way before its end
-        parts = split_at_difference([tick.text.replace("\n", " ") for tick in ticks])
-        texts = [f"<s>{safe(start)}</s>{end and f'<u>{safe(end)}</u>'}" for start, end in parts]
+        texts = [_name(*parts) for parts in split_at_difference([tick.text for tick in ticks])]
     labels = ""
     for n, (tick, text) in enumerate(zip(ticks, texts, strict=True)):
         indent = f";left:min({indents[n]:g}px,{indents[n] / 3:.0f}%)" if indents else ""
         labels += f'<span style="bottom:{100 * tick.share:z.4g}%{indent}">{text}</span>'
     return f'<div class="scale">{labels}</div>'
+
+
+def _name(start: str, end: str) -> str:
+    """Return a name in two parts. ``chart.css`` would pad a start that is too short to be cut."""
+    if not end or len(start) < _SHORTEST_CUT or "\n" in start + end:
+        return f"<s>{_in_lines(start + end)}</s>"
+    return f"<s>{safe(start)}</s><u>{safe(end)}</u>"
 
 
 def _indents(cell: _Cell) -> list[float]:
@@ -396,7 +403,7 @@ def _lines(text: str, width: float) -> int:
 
 
 def _periods(chart: Chart, x: Scale) -> Iterator[_Period]:
-    for (start, end), name in bands_of(chart).items():
+    for (start, end), name in bands_of(chart.faults).items():
         yield _Period(x.share(start), x.share(end), f"fault on: {name}", "band")
     moments = {}  # lines closer than a hundredth of the axis would merge
     for alert in reversed(chart.alerts):

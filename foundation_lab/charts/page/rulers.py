@@ -7,17 +7,20 @@ from typing import TYPE_CHECKING, Final
 
 import numpy as np
 
-from foundation_lab.charts.svg.time_axis import Windows
-from foundation_lab.units.formatting import number_text
+from foundation_lab.charts.drawing.chart import Axis, RunTime
+from foundation_lab.charts.drawing.scales import Scale, round_step
+from foundation_lab.units.formatting import nice_width, number_text
 from foundation_lab.units.values import PER_SECOND, SECONDS, SHARE, Formatter, range_text
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from foundation_lab.charts.drawing.scales import Scale, Tick
+    from foundation_lab.charts.drawing.scales import Tick
 
 _UNIT_IN_TITLE: Final = re.compile(r"\(([^(),]+)[^()]*\)$")
 """Finds ``ms`` in ``latency (ms)`` and in ``latency (ms, log scale)``."""
+
+_HOUR: Final = 3600
 
 _ALL: Final = 1_000
 """A number of ticks that leaves none of the given ones out."""
@@ -43,7 +46,7 @@ class Ruler:
         """Return the labels of the axis; those of a run's time are on its clock."""
         if self._time is None or not self.scale.axis.is_visible:
             return self.scale.ticks(most)
-        return Windows((self._time.start, self._time.end), self._time.clock).ticks(most)
+        return time_ticks(self._time, most)
 
     def place(self, start: float, end: float) -> str:
         """Return the name, time or value of a position, or of the stretch between two."""
@@ -74,3 +77,24 @@ class Ruler:
         if self.scale.axis.scale == "date":
             return self.scale.text_at(share)
         return self.amount(self.scale.number_at(share), "")
+
+
+def time_ticks(period: RunTime, most: int) -> list[Tick]:
+    """Return round times of a run, each with its unit or on the wall clock."""
+    clock, ends = period.clock, (period.start, period.end)
+    span = period.end - period.start
+    start, step = clock.start, round_step(span, most)
+    if start is not None and step >= 1:
+        first, last = (clock.instant(end).replace(tzinfo=None) for end in ends)
+        dates = Scale.between(np.datetime64(first), np.datetime64(last), "date")
+        return dates.ticks(most)
+    if unit := clock._unit:
+        in_unit = Scale.between(ends[0] / unit.seconds, ends[1] / unit.seconds)
+        return in_unit.ticks(most + 1, lambda time: f"{time:,.10g} {unit.symbol}")
+    if span >= _HOUR:
+        step = nice_width(span, most + 1)  # such labels are plain numbers of seconds
+    late = 0 if start is None else start.microsecond / 1e6  # the start after a full second
+    seconds = Scale(Axis(range=(ends[0] + late, ends[1] + late), step=step))
+    if start is None:  # a sentence rounds, which would give ticks within a second one label
+        return seconds.ticks(most, lambda time: f"{time:,.10g} s")
+    return seconds.ticks(most, lambda time: clock.text(time - late))

@@ -4,14 +4,14 @@ A shape takes numbers in the units of the frames (seconds, rates per second and 
 with a unit from `units.values`. It chooses the displayed unit, axes, colours, legend and height,
 shortens names, and adds a note if it leaves something out.
 
-- `lines`: panels of curves over time or over a parameter. `curves` has their data types.
+- `lines`: panels of curves over time or over a parameter. `curves` has their data types,
+  `curve_marks` draws them, and `thinning` chooses among too many points.
 - `grid`: rows of small panels over time.
 - `lanes`: states and events over time, with a row for each subject.
 - `dots`: estimates with intervals, in named rows.
 - `bars`: lengths in named rows, and histograms.
 - `heat_map`: counts over time, and tables of coloured cells.
 - `graph`: nodes and arrows.
-- `waterfall`, `sequence`: the calls of a request, and the messages between agents.
 - `waterfall`: nested spans of time, such as the calls of a request.
 - `sequence`: messages between lifelines.
 """

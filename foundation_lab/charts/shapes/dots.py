@@ -198,6 +198,8 @@ def _axis(column: Column, marks: Sequence[Points], scale: Scale, ticks: int, roo
     if column.is_magnitude or not len(drawn):
         drawn = np.append(drawn, 0)
     low, high = float(drawn.min()), float(drawn.max())
+    if column.is_magnitude and low == high:  # all are 0
+        high = 1
     padding = room * (high - low or abs(high) or 1)
     low, high = low - padding, high + padding
     shares = (tick.share for tick in scales.Scale.between(low, high).ticks(ticks))

@@ -5,5 +5,4 @@ Start with `frame`, which draws the contents of a panel at any size, for picture
 - `coordinates`, `legend`, `colour_scale`: where marks lie, and what their colours mean.
 - `page`: arranges panels in a single image, for exported notebooks and the documentation.
 - `elements`: basic shapes, colours and text escaping.
-- `panels`, `time_axis`: the HTML axes, bands and legends of the playback and the request explorer.
 """

@@ -34,7 +34,7 @@ _SYMBOLS: Final = {
     "triangle-left": "M4-5V5L-5 0z",
     "triangle-right": "M-4-5V5L5 0z",
     "triangle-up": "M-5 4H5L0-5z",
-    "x": "M-5-3l2-2 8 8-2 2zM5-3l-2-2-8 8 2 2z",
+    "x": "M-5-3l2-2 8 8-2 2zM3-5l2 2-8 8-2-2z",
 }
 _NAMED_COLOURS: Final = {"black": BLACK, "white": WHITE}
 _HEX: Final = re.compile(r"#[0-9a-fA-F]{6}")

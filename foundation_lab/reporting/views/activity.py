@@ -22,9 +22,10 @@ from foundation_lab.telemetry.resource_facts import CUSTOM_SERVICE
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
+    from foundation_lab.charts.drawing.chart import Fault
     from foundation_lab.charts.drawing.scales import Numbers
-    from foundation_lab.charts.svg.time_axis import Row, Windows
     from foundation_lab.recording.recording import Recording
+    from foundation_lab.reporting.views.windows import Windows
 
 
 _MOST_COUNTED: Final = 500
@@ -186,10 +187,10 @@ def with_groups(
 
 
 def add_states(
-    recording: Recording, services: list[Service], faults: list[Row], windows: Windows
+    recording: Recording, services: list[Service], faults: list[Fault], windows: Windows
 ) -> None:
     """Note the windows in which a fault was on, or a breaker was not closed, however briefly."""
-    spans = [(each, each["kind"], "fault") for each in faults]
+    spans = [(each._asdict(), each.kind, "fault") for each in faults]
     if "foundation.circuit_breaker.state_change" in recording.counts:
         states = breaker_spans(recording).filter(pl.col("state") != "closed")
         spans += [(each, each["state"], "open") for each in states.to_dicts()]

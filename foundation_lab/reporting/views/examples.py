@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING, Final
 import numpy as np
 import polars as pl
 
-from foundation_lab.charts.svg.time_axis import Windows
 from foundation_lab.measures.items import DECIMALS
+from foundation_lab.reporting.views.windows import Windows
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

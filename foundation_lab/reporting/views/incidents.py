@@ -1,6 +1,6 @@
 """The incidents that a search found, in the report of an import and at the top of `explore`.
 
-Each band and row knows its period as shares of the time axis. On a click, ``incidents.js`` sends
+Each row knows its period as shares of the time axis. On a click, ``incidents.js`` sends
 these to the charts and to the list of requests.
 """
 
@@ -11,31 +11,23 @@ from typing import TYPE_CHECKING, Final
 
 from foundation_lab.charts.drawing.texts import some_names
 from foundation_lab.charts.svg.elements import safe
-from foundation_lab.charts.svg.panels import legend
-from foundation_lab.charts.svg.time_axis import Windows
 from foundation_lab.documents.view import View
+from foundation_lab.reporting.views.windows import Windows
 from foundation_lab.units.formatting import window_text
 
 if TYPE_CHECKING:
-    from foundation_lab.charts.svg.time_axis import Row
     from foundation_lab.reporting.findings.evidence import Evidence
+    from foundation_lab.reporting.views.windows import Row
     from foundation_lab.units.clock import Clock
 
 _MOST_ROWS: Final = 40
 """The rows of each list on the page. With so many, the timeline takes about 40 kB."""
 
 _HEADINGS: Final = ("start", "duration", "symptom", "affected", "routes", "cause")
-_STYLES: Final = {"high": "sure", "low": "unsure", None: "harmless"}
-"""The class of a band in ``incidents.css``, by the confidence that it is an incident."""
 
-_KEYS: Final = {
-    "sure": ("var(--fault)", "incident"),
-    "unsure": ("var(--band)", "may be chance"),
-    "harmless": ("var(--soft)", "no incident"),
-}
+_HINT: Final = '<small class="control"> (click one to select it, and again to see all)</small>'
 
 # Heights in a picture, in pixels, which follow from ``incidents.css``; a longer list scrolls.
-_STRIP_HEIGHT: Final = 90
 _HEADING_HEIGHT: Final = 55
 _ROW_HEIGHT: Final = 44
 _LIST_HEIGHT: Final = 250
@@ -44,27 +36,24 @@ _FEWEST_UNITS: Final = 3
 """A length is rounded to hours or minutes from this many on, which changes it by under a sixth."""
 
 
-def timeline(evidence: Evidence, clock: Clock, *, has_strip: bool = False) -> View | None:
-    """Return the incidents and the other changes; ``None`` if there are none.
-
-    The strip shows them on a time axis, where no chart does.
-    """
+def timeline(evidence: Evidence, clock: Clock) -> View | None:
+    """Return the incidents and the other changes; ``None`` if there are none."""
     incidents, others = evidence.search.incidents, evidence.search.found.other_changes
     if incidents.is_empty() and others.is_empty():
         return None
     windows = Windows(evidence.recording._extent, clock)
     serious, harmless = (each.head(_MOST_ROWS).to_dicts() for each in (incidents, others))
-    parts = [_draw_strip([*serious, *harmless], windows)] if has_strip else []
+    parts = []
     if serious:
         rows = [_row(each, windows, _describe_incident(each)) for each in serious]
-        parts.append("<p><b>Incidents</b>, the main one first</p>")
+        parts.append(f"<p><b>Incidents</b>, the main one first{_HINT}</p>")
         parts.append(_list(_HEADINGS, rows, len(incidents)))
     if harmless:
         rows = [_row(each, windows, [safe(each["text"])]) for each in harmless]
         parts.append("<p><b>Changes that are not incidents</b></p>")
         parts.append(_list((*_HEADINGS[:2], "what changed"), rows, len(others)))
     lists = [min(_ROW_HEIGHT * len(each), _LIST_HEIGHT) for each in (serious, harmless) if each]
-    height = _STRIP_HEIGHT + _HEADING_HEIGHT * len(lists) + sum(lists)
+    height = _HEADING_HEIGHT * len(lists) + sum(lists)
     return View(
         "Unusual periods",
         f'<div class="timeline">{"".join(parts)}</div>',
@@ -72,21 +61,6 @@ def timeline(evidence: Evidence, clock: Clock, *, has_strip: bool = False) -> Vi
         {},
         ("incidents.js",),
     )
-
-
-def _draw_strip(changes: list[Row], windows: Windows) -> str:
-    """Return all periods as bands; a short one lies on top of a long one."""
-    bands, styles = "", set()
-    for change in sorted(changes, key=lambda each: each["start"] - each["end"]):
-        style = _STYLES[change.get("confidence")]
-        tip = safe(change.get("symptom") or change["text"])
-        left, right = _shares_of(change, windows)
-        place = f"left:{100 * left:.4g}%;width:{100 * (right - left):.4g}%"
-        bands += f'<u class="{style}" title="{tip}" style="{place}" {_period(change, windows)}></u>'
-        styles.add(style)
-    keys = legend(key for style, key in _KEYS.items() if style in styles)
-    hint = '<small class="control">Click a period to select it, and again to see all.</small>'
-    return f'<div class="strip"><div>{bands}</div>{windows.axis()}</div>{keys}{hint}'
 
 
 def _describe_incident(incident: Row) -> list[str]:
@@ -115,14 +89,9 @@ def _round_length(seconds: float) -> float:
     return seconds if unit is None else unit * round(seconds / unit)
 
 
-def _shares_of(change: Row, windows: Windows) -> tuple[float, float]:
-    start, end = (min(max(windows.scale.share(change[key]), 0), 1) for key in ("start", "end"))
-    return start, end
-
-
 def _period(change: Row, windows: Windows) -> str:
     """Return the attribute from which the script reads a period."""
-    start, end = _shares_of(change, windows)
+    start, end = (min(max(windows.scale.share(change[key]), 0), 1) for key in ("start", "end"))
     return f'data-period="{start:.7f} {end:.7f}"'
 
 

@@ -21,8 +21,6 @@ from foundation_lab.analytics.traces.requests import examples_of
 from foundation_lab.charts.drawing.scales import Numbers, Scale, Tick
 from foundation_lab.charts.page.graphic import MESSAGE_HEIGHT, output_bytes
 from foundation_lab.charts.svg.elements import safe, stretched
-from foundation_lab.charts.svg.panels import area, cells, legend, settled, y_axis
-from foundation_lab.charts.svg.time_axis import Windows, fault_legend
 from foundation_lab.documents.view import View
 from foundation_lab.measures.items import DECIMALS, Items, State
 from foundation_lab.recording.in_code import Code, code_by_digest, code_for
@@ -42,6 +40,8 @@ from foundation_lab.reporting.views.examples import (
 from foundation_lab.reporting.views.filters import Filter, Filters, filters_of
 from foundation_lab.reporting.views.incidents import timeline
 from foundation_lab.reporting.views.listing import Listing, listing
+from foundation_lab.reporting.views.panels import area, cells, legend, settled, y_axis
+from foundation_lab.reporting.views.windows import Windows, fault_legend
 from foundation_lab.units.formatting import duration_text, share_text
 
 _ROOM: Final = 345_000
@@ -143,11 +143,11 @@ def explore(recording: Calls | str | Path, requests: int = EXAMPLES) -> View:
     code = code_for(recording)
     filters = filters_of(recording, rows, code)
     counts = _Counts(rows, windows_of(recording), items_of(work_named(recording, REQUESTS.name)))
-    figure = _chart(counts, recording)
+    height, evidence = _EXPLORE_HEIGHT, Evidence(recording)
+    figure = _chart(counts, recording, evidence.incidents)
     figure += _controls(filters, "Drag over the figure, or select")
     figure += '<input class="filter control" readonly="" aria-label="the selection in Python"/>'
-    height, evidence = _EXPLORE_HEIGHT, Evidence(recording)
-    if evidence.is_searched and (top := timeline(evidence, recording.clock, has_strip=True)):
+    if evidence.is_searched and (top := timeline(evidence, recording.clock)):
         figure, height = top.body + figure, top.height + height
 
     data = _data(recording, counts, filters, code)
@@ -338,7 +338,7 @@ class _Counts:
         return np.asarray(shades[::-1])  # in SVG, y grows downwards
 
 
-def _chart(counts: _Counts, recording: Recording) -> str:
+def _chart(counts: _Counts, recording: Recording, incidents: list[tuple[float, float]]) -> str:
     """Return the heat map above the share that failed in each window, and their legend."""
     windows = counts.windows
     latency_scale, heat_map = _heat(counts, windows)
@@ -355,9 +355,12 @@ def _chart(counts: _Counts, recording: Recording) -> str:
         ("var(--bad)", failed if (error_rates > 0).any() else no_failure),
         *fault_legend(faults),
     ]
+    if incidents:
+        keys.append(("var(--band)", "incident"))
+    bands = windows.bands(faults) + "".join(windows.band(*each, "incident") for each in incidents)
     return (
         f'<div class="chart">{latency_scale}'
-        f'<div class="panel select" style="height:170px">{windows.bands(faults)}{heat_map}</div>'
+        f'<div class="panel select" style="height:170px">{bands}{heat_map}</div>'
         f"{y_axis([Tick(0.1, 'failed'), Tick(0.8, top_text)])}"
         f'<div class="panel select" style="height:36px">{stretched(failures, windows.count)}</div>'
         f"<span></span>{windows.axis()}</div>"

@@ -17,8 +17,8 @@ from foundation_lab.measures.study import Study
 from foundation_lab.measures.tally import Tally
 
 if TYPE_CHECKING:
-    from foundation_lab.charts.svg.time_axis import Windows
     from foundation_lab.measures.items import Numbers
+    from foundation_lab.reporting.views.windows import Windows
 
 
 class LiveRequests:

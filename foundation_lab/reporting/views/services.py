@@ -19,20 +19,21 @@ from foundation_lab.analytics.frames import require_recording
 from foundation_lab.charts.drawing.layout import Layout, Room, layers
 from foundation_lab.charts.page.graphic import MESSAGE_HEIGHT
 from foundation_lab.charts.svg.elements import PICTURE_WIDTH, safe, stretched
-from foundation_lab.charts.svg.panels import area, cells, legend, settled
-from foundation_lab.charts.svg.time_axis import Windows, fault_legend
 from foundation_lab.documents.view import View
 from foundation_lab.recording.inputs import opened
 from foundation_lab.recording.overview import sample_text
 from foundation_lab.recording.time_arguments import reads_times
 from foundation_lab.reporting.views.activity import activity, add_states, with_groups
+from foundation_lab.reporting.views.panels import area, cells, legend, settled
+from foundation_lab.reporting.views.windows import Windows, fault_legend
 from foundation_lab.units.formatting import duration_text
 
 if TYPE_CHECKING:
+    from foundation_lab.charts.drawing.chart import Fault
     from foundation_lab.charts.drawing.scales import Numbers
-    from foundation_lab.charts.svg.time_axis import Row
     from foundation_lab.recording.recording import Recording
     from foundation_lab.reporting.views.activity import Activity, Service, Traffic
+    from foundation_lab.reporting.views.windows import Row
     from foundation_lab.units.clock import Moment
 
 Pair = tuple[int, int]
@@ -181,7 +182,7 @@ def playback_of(
     windows = _windows(recording, calls)
     faults = windows.faults(recording)
     found = activity(recording, calls, windows, weight)
-    kept = {fault["service"] for fault in faults} | ({suspect} if suspect else set())
+    kept = {fault.service for fault in faults} | ({suspect} if suspect else set())
     found = with_groups(recording, found, calls, teams, kept)
     add_states(recording, found.services, faults, windows)
     now = _worst_window(found, windows, period or recording._extent)
@@ -559,14 +560,14 @@ def _bars(numbers: Row, now: int) -> str:
     )
 
 
-def _lane(number: int, service: Service, load: str, windows: Windows, faults: list[Row]) -> str:
+def _lane(number: int, service: Service, load: str, windows: Windows, faults: list[Fault]) -> str:
     name = safe(service.name, _LONGEST_LANE_NAME)
     if service.group:
         name += f" ({service.group.size})"
     elif service.balancer is not None:
         name = f"↳ {name}"
     names = set(service.names)
-    bands = windows.bands(fault for fault in faults if fault["service"] in names)
+    bands = windows.bands([fault for fault in faults if fault.service in names])
     shapes = _stacked_areas(service) + _failure_strip(service.calls.errors)
     picture = stretched(shapes, windows.count, _STRIP_TOP + _STRIP_HEIGHT)
     return (

@@ -8,10 +8,10 @@ import pytest
 
 from foundation_lab import analytics, lab
 from foundation_lab.charts.palette import BLACK, BLUE, SKY
-from foundation_lab.charts.svg.time_axis import Windows
 from foundation_lab.errors import UnknownName
 from foundation_lab.reporting import charts
 from foundation_lab.reporting.plotting import plot
+from foundation_lab.reporting.views.windows import Windows
 from foundation_lab.units.clock import Clock
 from foundation_lab.units.formatting import duration_text
 from tests.food_delivery import END, food_delivery

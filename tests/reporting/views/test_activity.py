@@ -3,8 +3,8 @@
 import numpy as np
 
 import foundation_lab as fl
-from foundation_lab.charts.svg.time_axis import Windows
 from foundation_lab.reporting.views.activity import Activity, Service, Traffic, activity
+from foundation_lab.reporting.views.windows import Windows
 
 
 def test_trouble_is_the_share_of_failures_and_of_calls_beyond_the_lower_quartile():

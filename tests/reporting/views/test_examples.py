@@ -15,9 +15,9 @@ from foundation_lab.analytics.traces.requests import (
     _within,
     examples,
 )
-from foundation_lab.charts.svg.time_axis import Windows
 from foundation_lab.recording.call_roles import kinds_with_role
 from foundation_lab.reporting.views.examples import Ranking
+from foundation_lab.reporting.views.windows import Windows
 from foundation_lab.units.clock import Clock
 from tests.learning.random_systems import imported
 from tests.reporting.views.recordings import burst, call

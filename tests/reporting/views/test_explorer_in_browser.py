@@ -158,8 +158,8 @@ def test_click_on_an_incident_selects_its_period(page):
     page.locator(".timeline button").first.press("Enter")
     bounds = re.search(r"between\(([\d.]+), ([\d.]+)", page.locator(".filter").input_value())
     assert tuple(map(float, bounds.groups())) == pytest.approx((found.start, found.end), abs=2)
-    assert page.locator(".timeline .chosen").count() == 2  # the row and its band
-    page.locator("u.chosen").click()
+    assert page.locator(".timeline .chosen").count() == 1
+    page.locator("tr.chosen").click()
     assert page.locator(".filter").input_value() == whole
 
 

@@ -38,12 +38,11 @@ def test_report_lists_the_incidents_after_the_answer_and_a_warm_up_apart(day, tm
     assert len(incidents.select("tr[data-period]")) == 3
     assert "warm-up" in others.text
     assert [each.text for each in others.select("th")] == ["start", "duration", "what changed"]
-    assert not page.select("#timeline u")  # the picture above it has the bands
 
 
 def test_bands_stand_at_the_times_of_the_incidents(day):
     view = views.explore(day)
-    bands = [each for each in parsed(view.body).iter("u") if each.get("class") == "sure"]
+    bands = [each for each in parsed(view.body).iter("i") if each.get("title") == "incident"]
     starts = sorted(float(each.get("style")[5:].partition("%")[0]) / 100 * DAY for each in bands)
     assert starts[-3:] == pytest.approx([3 * HOUR, 9 * HOUR, 15 * HOUR], abs=90)
 

@@ -32,7 +32,7 @@ def explored():
         recording = recording or blank_recording(60)
         counts = latencies._Counts(requests(*groups), windows_of(recording), None)
         data = latencies._data(recording, counts, Filters(), Code("run"))
-        return SimpleNamespace(body=latencies._chart(counts, recording), data=data)
+        return SimpleNamespace(body=latencies._chart(counts, recording, []), data=data)
 
     return draw
 

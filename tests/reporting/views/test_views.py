@@ -11,11 +11,11 @@ from bs4 import BeautifulSoup
 
 from foundation_lab import Backend, Simulation, analytics, formats, lab, request, services
 from foundation_lab.analytics.traces.requests import examples
-from foundation_lab.charts.svg.time_axis import Windows
 from foundation_lab.reporting import views
 from foundation_lab.reporting.views.activity import activity
 from foundation_lab.reporting.views.examples import Ranking, windows_of
 from foundation_lab.reporting.views.services import BOX, arrange
+from foundation_lab.reporting.views.windows import Windows
 from foundation_lab.units.clock import Clock
 from tests.reporting.pages import ATTACK, Page, render
 from tests.reporting.views.recordings import burst

@@ -9,11 +9,11 @@ from foundation_lab.analytics.named_series.grid import Grid
 from foundation_lab.analytics.named_series.service_series import series_of_services
 from foundation_lab.analytics.run_tables.waiting import among_services
 from foundation_lab.analytics.usage.totals import rows_of_totals
-from foundation_lab.charts.svg.time_axis import Windows
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.work.custom_services import doubtful_utilisations, undeclared_services
 from foundation_lab.reporting import summarise
 from foundation_lab.reporting.views.activity import activity
+from foundation_lab.reporting.views.windows import Windows
 from tests.captions import caption_of
 
 
