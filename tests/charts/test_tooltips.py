@@ -53,6 +53,12 @@ def test_stacked_bars_have_their_own_lengths_and_the_unit_of_their_axis():
     ]
 
 
+def test_name_of_a_parameter_is_not_written_as_a_unit():
+    line = Line("p99", [10, 20], [1, 2], unit="s")
+    assert tooltips(chart(line, x=Axis("rate")))[1] == ["rate: 20", "p99: 2 s"]
+    assert tooltips(chart(line, x=Axis("timeout (s)")))[1] == ["20 s", "p99: 2 s"]
+
+
 def test_times_are_on_the_clock_of_the_run():
     x = Axis(range=(0, 600), time=RunTime(Clock.of("2026-03-02T12:00:00", 600), 0, 600))
     assert tooltips(chart(Line("a", [60, 300], [1, 2]), x=x))[1] == ["12:05:00", "a: 2"]

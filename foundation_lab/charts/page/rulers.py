@@ -58,6 +58,11 @@ class Ruler:
             first, last = self._time.start, self._time.end
             since, until = (round(first + at * (last - first), 9) for at in (start, end))
             return self._write.time(since) if since == until else self._write.span(since, until)
+        title = self.scale.axis.title
+        is_plain = self.scale.axis.scale != "date" and not _UNIT_IN_TITLE.search(title)
+        if title and is_plain:  # such as a parameter, whose name is not a unit
+            low, high = self.scale.number_at(start), self.scale.number_at(end)
+            return f"{title}: {range_text(low, high, number_text)}"
         return range_text(start, end, self._at)
 
     def amount(self, number: float, unit: str) -> str:
