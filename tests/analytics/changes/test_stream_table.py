@@ -239,4 +239,19 @@ def test_a_mild_overload_keeps_its_panel_of_work_in_flight(seed):
 
 def test_the_report_names_the_system_that_was_compared():
     found = replayed(slots=2)
-    assert render(found, "md").startswith(f"# {run().facts.name}: what changed?")
+    assert render(found, "md").startswith("# shop: what changed?")
+
+
+def test_more_failures_are_drawn_above_the_time_in_system_if_latency_seems_to_fall():
+    def stalling(seed=1, attempts=1):
+        sim = fl.Simulation(seed)
+        db = fl.Backend(sim, "db", service_time=fl.exponential(0.025), abandoned="served")
+        policy = fl.pipeline(fl.Retry(sim, "retry", max_attempts=attempts), fl.Timeout(sim, "t", 1))
+        fl.Workload(sim, "web", fl.poisson(25), partial(policy.call, db.request))
+        fl.inject(sim, db, fl.Pause(start=20, duration=5))
+        return sim
+
+    runs = (lab.run(stalling, until=60, overrides={"attempts": n}) for n in (1, 3))
+    layout = lab.compare(*runs).plot().layout
+    assert layout.yaxis.title.text.startswith("error rate")
+    assert layout.yaxis2.title.text.startswith("mean time in system")
