@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+import re
+from typing import TYPE_CHECKING, Final
 
 from foundation_lab.charts.plotly.writing import label
 from foundation_lab.charts.shapes.sequence import Row, Sequence
@@ -12,6 +13,9 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
 
     from foundation_lab.experiments.explain.wording import Line
+
+_ROW_CHARACTERS: Final = 56
+"""Two typical changes, and about the width of a phone."""
 
 
 def diagram_of(lines: Iterable[Line], title: str, note: str) -> Sequence:
@@ -31,14 +35,24 @@ def _rows_of(line: Line) -> Iterator[Row]:
         yield Row("note", time, f"{line.agent}: {line.text}")
     elif line.act is Act.CRASHES:
         yield Row("down", time, line.event, own)
-        if line.text:
-            yield Row("state", time, line.text, own)
+        yield from (Row("state", time, part, own) for part in _wrapped(line.text))
     elif line.act is Act.RESTARTS:
         yield Row("up", time, line.event, own)
     elif line.act is Act.CHANGES:
-        yield Row("state", time, line.text, own)
+        yield from (Row("state", time, part, own) for part in _wrapped(line.text))
     elif line.act is Act.EMITS:
         kind = "culprit" if line.is_culprit else "event"
         yield Row(kind, time, f"{line.event} {line.text}".strip(), own)
     else:
         yield Row("verdict", time, f"{line.event}: {line.text}")
+
+
+def _wrapped(changes: str) -> list[str]:
+    """Part a text between its changes, since a cut could hide the one that is the bug."""
+    rows: list[str] = []
+    for change in filter(None, re.split(r", (?=ram\.|disk\.)", changes)):
+        if rows and len(rows[-1]) + len(change) < _ROW_CHARACTERS:
+            rows[-1] += f", {change}"
+        else:
+            rows.append(change)
+    return rows

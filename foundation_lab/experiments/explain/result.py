@@ -14,7 +14,7 @@ from foundation_lab.documents.card import Card
 from foundation_lab.documents.result import Result
 from foundation_lab.documents.table import Column, Table
 from foundation_lab.experiments.explain.diagram import diagram_of
-from foundation_lab.faults.as_code import as_code
+from foundation_lab.experiments.fault_sweep.script import Script
 from foundation_lab.prose import code, plain
 from foundation_lab.units.formatting import count_text, joined, printable
 from foundation_lab.units.values import TEXT
@@ -107,7 +107,7 @@ class Explanation(Result):
         times = [line.time for line in self._lines]
         columns = [
             Column("time", times, "s", is_displayed=False),
-            Column("at", [_moment(time) for time in times], TEXT, label="time"),
+            Column("at", [f"{time:,.3f}" for time in times], TEXT, label="time (s)"),
             *(Column(name, self.frame[name], TEXT) for name in ("agent", "event", "detail")),
         ]
         footer.append("only the nearest causes are shown")
@@ -155,7 +155,7 @@ class Explanation(Result):
         headline, *others = self._card.blocks()
         if not self.faults:
             return [headline, *others]
-        faults = "\n".join(printable(as_code(fault)) for fault in self.faults)
+        faults = "\n".join(printable(Script().code(fault)) for fault in self.faults)
         return [headline, Listing(faults), *others]
 
     def _with_diagram(self) -> list[Block]:

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import re
+from collections import Counter
 from itertools import groupby
+from operator import itemgetter
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from pydantic_core import from_json
@@ -109,13 +111,11 @@ def _line(
     written: Mapping[tuple[str, Any], float],
 ) -> Line:
     line, record = Line(entry.time, entry.agent, entry.act, entry.act.value), entry.record
-    # The many items of one collection must not crowd out the other variables.
-    changes = sorted(entry.changes, key=lambda each: len(each.path))
     if record is None:
-        return line._replace(text=values.changes(changes, "removed"))
+        return line._replace(text=values.changes(entry.changes, "removed"))
     if entry.act is Act.CRASHES:
         # Of all that is lost, the reader needs most what the rows just above have set.
-        lost = sorted(changes, key=lambda each: -written.get((entry.agent, each.path), -1))
+        lost = sorted(entry.changes, key=lambda each: -written.get((entry.agent, each.path), -1))
         losses = values.changes([each for each in lost if each.before is not None], "lost")
         reason = "" if record["reason"] == "crashed" else record["reason"]
         event = "stops" if record["to"] == "stopped" else line.event
@@ -152,7 +152,7 @@ class _Values:
 
     def changes(self, changes: Sequence[Change], verb: str) -> str:
         """Return the first few changes. The `verb` says what became of a value that is gone."""
-        texts = [self._change(each, verb) for each in changes[:_MOST_CHANGES]]
+        texts = [self._change(each, verb) for each in _variables_in_turn(changes)[:_MOST_CHANGES]]
         return first_few([*texts, *[""] * (len(changes) - len(texts))], _MOST_CHANGES)
 
     def _change(self, change: Change, verb: str) -> str:
@@ -204,6 +204,16 @@ class _Values:
         if isinstance(value, list | tuple | set | dict | str | bytes) and text.startswith("<"):
             return f"<{type(value).__name__} of {len(value):,}>"
         return text
+
+
+def _variables_in_turn(changes: Sequence[Change]) -> list[Change]:
+    """Put each variable's first change first, so that a collection cannot crowd out the others."""
+    counts: Counter[tuple[Any, ...]] = Counter()
+    ranked = []
+    for change in changes:
+        counts[change.path[:2]] += 1
+        ranked.append((counts[change.path[:2]], change))
+    return [change for _, change in sorted(ranked, key=itemgetter(0))]
 
 
 def _name_of(path: tuple[Any, ...]) -> object:

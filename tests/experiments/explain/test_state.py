@@ -6,7 +6,7 @@ from dataclasses import dataclass
 import numpy as np
 import pytest
 
-from foundation_lab import Simulation, lab, telemetry, testing
+from foundation_lab import Crash, Simulation, lab, telemetry, testing
 from foundation_lab.agents import AgentRegistry
 from tests.experiments.explain.models import quiet_run
 
@@ -62,3 +62,25 @@ def explained(create, change):
 def test_a_change_in_place_is_seen_but_no_time_stamp_or_later_change(create, change, expected):
     frame = explained(create, change).frame
     assert frame.filter(time=2, event="changes")["detail"].to_list() == expected
+
+
+def test_a_collection_does_not_hide_what_else_a_crash_lost():
+    def model(seed=1):
+        sim = Simulation(seed)
+
+        def main(agent):
+            yield 1
+            agent.ram["voted"] = sim.now > 2
+            telemetry.emit("node.voted")
+            yield 0.1
+            agent.ram["next"] = dict.fromkeys("abcdefgh", 0)
+
+        AgentRegistry(sim).register("node", main=main)
+        once = telemetry.Invariant("one vote", "node.voted", lambda a, b: True)
+        testing.monitor(sim, once).attach()
+        return sim
+
+    explanation = lab.explain(quiet_run(model, Crash(service="node", start=1.5, duration=0.1)))
+
+    assert "ram.voted lost" in explanation.frame.filter(event="crashes")["detail"].item()
+    assert "ram.voted lost" in explanation.plot().to_json()
