@@ -55,6 +55,7 @@ MAIN_NAMES = {
         "Simulation.add_objectives": "guide/slos",
         "lab.gate": "guide/slos",
         "lab.fault_sweep": "guide/faults",
+        "lab.explain": "guide/protocols",
         "testing.assert_event": "guide/test",
         "testing.refute_event": "guide/test",
         "testing.virtual_time": "virtual_time",

@@ -24,6 +24,7 @@ nav:
       - guide/races.md
       - guide/services.md
       - guide/agents.md
+      - guide/protocols.md
       - guide/custom.md
       - guide/simpy.md
       - guide/application.md

@@ -214,6 +214,18 @@ def check_stale_reads(notebook: nbformat.NotebookNode) -> None:
     assert majorities["text/plain"] == "{'fresh_share': 1.0}"
 
 
+def check_protocol_bug(notebook: nbformat.NotebookNode) -> None:
+    """Only the search finds the stale write, which fencing prevents."""
+    gate, found, explanation, figure, fixed, verdicts = displayed(notebook)
+    assert gate["text/plain"] == "True"
+    assert "`no stale write`" in str(found["text/plain"])
+    tokens = re.findall(r"file\.written +token=(\d+)", str(explanation["text/plain"]))
+    assert int(tokens[-1]) < int(tokens[-2])
+    assert FIGURE in figure
+    assert "No rule was broken in 200 schedules" in str(fixed["text/plain"])
+    assert verdicts["text/plain"] == "(False, True)"
+
+
 CHECKS = {
     "01_tour": check_tour,
     "02_analyses_to_report": check_analyses_to_report,
@@ -226,6 +238,7 @@ CHECKS = {
     "09_real_telemetry": check_real_telemetry,
     "10_simpy_clinic": check_simpy_clinic,
     "11_stale_reads": check_stale_reads,
+    "12_protocol_bug": check_protocol_bug,
 }
 
 
