@@ -6,7 +6,7 @@ import zipfile
 
 import pytest
 
-from foundation_lab import Crash, Simulation, lab, telemetry, testing
+from foundation_lab import Crash, Pause, Simulation, lab, telemetry, testing
 from foundation_lab.agents import AgentRegistry, Network
 from foundation_lab.reporting import charts
 from tests.experiments.explain.models import CRASH, LOST_REPLY, charged_twice, payments, quiet_run
@@ -51,6 +51,24 @@ def test_the_diagram_of_a_page_has_a_lifeline_for_each_agent(tmp_path):
     page = lab.explain(charged_twice()).report(tmp_path / "story.html").read_text("utf-8")
     (grid,) = re.findall(r'<g class="grid">.*?</g>', page)
     assert grid.count(" 0V") == 2
+
+
+@pytest.mark.parametrize("bystanders", [0, 5, 6, 20])
+def test_a_report_calls_the_model_at_most_nine_times(bystanders, tmp_path):
+    calls = []
+
+    def model(seed=1):
+        calls.append(seed)
+        return payments(seed)
+
+    pauses = [Pause(service="bank", start=0.02 * n, duration=0.01) for n in range(bystanders)]
+    run = quiet_run(model, *pauses, LOST_REPLY, CRASH)
+    calls.clear()
+
+    text = lab.report(run, tmp_path / "run.md").read_text("utf-8")
+
+    assert len(calls) <= 9
+    assert "ram.paid.3 lost" in text
 
 
 def test_the_report_of_a_healthy_run_has_none(tmp_path):

@@ -24,6 +24,10 @@ def steps(frame):
     return frame.select("agent", "event", "detail").rows()
 
 
+def registry_of(sim):
+    return next(each for each in sim.components.values() if isinstance(each, AgentRegistry))
+
+
 def test_it_names_the_needed_faults_and_no_bystander(explanation):
     assert explanation.faults == [LOST_REPLY, CRASH]
     assert explanation.rule == "charged once"
@@ -80,7 +84,7 @@ def test_of_two_faults_that_each_suffice_one_is_needed():
 def test_faults_that_the_model_injects_are_returned_as_inject_takes_them():
     def model(seed=1):
         sim = payments(seed)
-        (registry,) = (each for each in sim.components.values() if isinstance(each, AgentRegistry))
+        registry = registry_of(sim)
         inject(sim, registry.network, LOST_REPLY)
         inject(sim, registry.get("bank"), [BYSTANDER, CRASH])
         return sim
@@ -120,3 +124,31 @@ def test_a_violation_may_need_no_fault():
     explanation = lab.explain(quiet_run(two_rules, Crash(service="desk", start=5, duration=0.1)))
     assert explanation.faults == []
     assert explanation.headline.endswith("also happens without any fault.")
+
+
+def test_among_many_agents_those_of_the_violation_are_watched():
+    def chatter(agent):
+        while True:
+            yield 0.5
+            agent.ram["ticks"] = agent.ram.get("ticks", 0) + 1
+
+    def crowd(seed=1):
+        sim = payments(seed)
+        for number in range(50):
+            registry_of(sim).register(f"idler{number}", main=chatter)
+        return sim
+
+    frame = lab.explain(quiet_run(crowd, LOST_REPLY, CRASH)).frame
+
+    assert frame.equals(lab.explain(charged_twice()).frame)
+
+
+def test_only_the_end_of_a_very_long_run_is_searched(monkeypatch):
+    monkeypatch.setattr("foundation_lab.experiments.explain.api._MOST_EVENTS", 8)
+
+    explanation = lab.explain(charged_twice())
+
+    assert explanation.faults == [LOST_REPLY, CRASH]
+    assert steps(explanation.frame).count(("bank", "card.charged", "order=3")) == 2
+    assert explanation.frame.filter(event="fault").height == 2
+    assert "last 8 events" in explanation.cautions[0]
