@@ -127,7 +127,8 @@ class _Drawing:
         self.named = range(0, max(len(rows) - ROWS_BETWEEN_NAMES // 3, 1), ROWS_BETWEEN_NAMES)
         self.heights = [index + bisect_right(self.named, index) for index in range(len(rows))]
         self.bottom = self.heights[-1] + 0.7
-        self.middle = (len(self.places) - 1) / 2
+        self.columns = max(len(self.places), 1)  # an exception may come before any agent
+        self.middle = (self.columns - 1) / 2
         self.texts: list[dict[str, Any]] = []
         self.traces = {
             name: {"mode": "lines", "line": {"color": translucent(colour, 0.5), "width": 11}}
@@ -166,10 +167,10 @@ class _Drawing:
             "annotations": self.texts,
             "xaxis": {
                 **axis,
-                "tickvals": list(self.places.values()),
+                "tickvals": list(range(self.columns)),
                 "showticklabels": False,
                 "gridcolor": translucent(GREY, 0.6),
-                "range": [-0.5, len(self.places) - 0.5],
+                "range": [-0.5, self.columns - 0.5],
             },
             "yaxis": {
                 **axis,
@@ -185,7 +186,7 @@ class _Drawing:
         return [self._trace(name) for name in self.traces if self.points[name]], layout
 
     def _names(self, y: float) -> None:
-        longest = max(11, 110 // len(self.places))
+        longest = max(11, 110 // self.columns)
         for name, x in self.places.items():
             style = {"font": {"size": 12, "color": WHITE}, "bgcolor": BLACK, "borderpad": 2}
             self._text(label(name, longest), x, y, hovertext=label(name, 120), **style)

@@ -95,6 +95,10 @@ def _without_event(problem: Problem, links: _Links) -> Iterator[tuple[int, Turn]
     last = links.of_event.get(problem.events[-1]) if problem.events else None
     if problem.kind == "exception":
         yield from ((0, turn) for turn in links.turns[-1:])
+        # An exception ends the run only after the other steps of its instant, so any of their
+        # agents may have raised it.
+        latest = {turn.agent: turn for turn in links.turns if turn.entries[0].time == problem.time}
+        yield from ((_BY_MESSAGE, turn) for turn in latest.values())
     elif not problem.has_steps or (last and last.entries[0].time >= problem.time):
         return
     elif last is None:

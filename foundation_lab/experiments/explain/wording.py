@@ -80,16 +80,14 @@ def lines_of(
         lines.append(line._replace(is_culprit=entry.place in problem.events))
         written |= {(entry.agent, change.path): entry.place for change in entry.changes}
     if problem.has_steps:
-        lines.append(_last_line(problem, lines, chosen))
+        lines.append(_last_line(problem, lines))
     texts = {text: printable(redacted(values.masked(text))) for text in {e.text for e in lines}}
     return [line._replace(text=texts[line.text]) for line in lines]
 
 
-def _last_line(problem: Problem, lines: Sequence[Line], chosen: Sequence[Turn]) -> Line:
-    if problem.kind == "exception":
-        return Line(
-            problem.time, chosen[-1].agent if chosen else "", None, "exception", problem.text
-        )
+def _last_line(problem: Problem, lines: Sequence[Line]) -> Line:
+    if problem.kind == "exception":  # a recording does not say who raised it
+        return Line(problem.time, "", None, "exception", problem.text)
     culprits = [line.agent for line in lines if line.is_culprit] or [""]
     return Line(problem.time, culprits[-1], None, "violation", problem.rule)
 

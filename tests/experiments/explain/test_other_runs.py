@@ -1,5 +1,6 @@
 """Every kind of run gets a true explanation, or one that says what is unknown."""
 
+import gc
 from itertools import count
 
 import pytest
@@ -18,7 +19,7 @@ from foundation_lab import (
     testing,
 )
 from foundation_lab.agents import AgentRegistry
-from foundation_lab.errors import SimulationFailed
+from foundation_lab.errors import DoubtfulRuntimeWarning, SimulationFailed
 from tests.experiments.explain.models import CRASH, LOST_REPLY, charged_twice, payments, quiet_run
 
 
@@ -48,6 +49,9 @@ def test_a_recording_without_verdicts_is_not_said_to_keep_its_rules():
 
     assert "no verdict of a monitor" in explanation.headline
     assert "at the end of `lab.run`" in str(explanation)
+    del sim, explanation
+    with pytest.warns(DoubtfulRuntimeWarning, match="never checked"):
+        gc.collect()
 
 
 def test_a_saved_run_is_replayed_with_its_model(tmp_path):
@@ -156,3 +160,57 @@ def test_an_exception_is_explained_like_a_violation():
     assert (explanation.rule, explanation.faults) == ("KeyError", [crash])
     assert explanation.frame["time", "event"].row(-1) == (3, "exception")
     assert explanation.frame.filter(event="crashes")["detail"].item() == "ram.key lost (was 1)"
+
+
+def test_a_row_of_a_fault_sweep_is_explained():
+    found = lab.fault_sweep(payments, until=6, schedules=60, workers=0)
+
+    explanation = lab.explain(found.recording(0))
+
+    assert explanation.faults == found.schedule(0)
+    assert "ram.paid" in " ".join(explanation.frame.filter(event="crashes")["detail"])
+
+
+def failure_of(model, *faults):
+    with pytest.raises(SimulationFailed) as raised:
+        quiet_run(model, *faults)
+    return raised.value.recording
+
+
+def test_an_exception_is_not_blamed_on_whoever_acted_last():
+    def model(seed=1):
+        def count(agent):
+            yield 1
+            agent.ram["count"] = 0
+            if agent.name == "culprit":
+                raise ValueError("The count is 0.")
+
+        sim = Simulation(seed)
+        registry = AgentRegistry(sim)
+        for name in ("culprit", "bystander"):
+            registry.register(name, main=count)
+        return sim
+
+    frame = lab.explain(failure_of(model)).frame
+
+    assert frame["agent", "event"].row(-1) == ("", "exception")
+    assert frame.filter(agent="culprit")["detail"].to_list() == ["ram.count=0"]
+
+
+@pytest.mark.parametrize("suffix", ["html", "md", "pdf"])
+def test_an_exception_before_any_event_has_a_plot_and_reports(suffix, tmp_path):
+    def model(seed=1):
+        def fail():
+            yield 1
+            raise ValueError("no stock")
+
+        sim = Simulation(seed)
+        sim.process(fail())
+        return sim
+
+    run = failure_of(model)
+    explanation = lab.explain(run)
+
+    assert explanation.plot().layout.annotations[-1].text == "exception: ValueError: no stock"
+    assert explanation.report(tmp_path / f"story.{suffix}").stat().st_size
+    assert lab.report(run, tmp_path / f"run.{suffix}").stat().st_size
