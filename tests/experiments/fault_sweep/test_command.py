@@ -66,3 +66,23 @@ def test_schedule_that_breaks_a_rule_fails_the_command(bug, tmp_path):
     assert (tmp_path / "runs/till-faults/faults.html").exists()
     for rule in answer["rules"]:
         assert repr(model) in rule["test"]
+
+
+@pytest.mark.parametrize(
+    ("trouble", "code", "headline"),
+    [
+        ("raise KeyboardInterrupt", 130, "Partial result of an interrupted search: no rule"),
+        ("1 / 0", 3, "No rule was broken in 4 of 5 schedules"),
+    ],
+)
+def test_incomplete_search_does_not_succeed(trouble, code, headline, tmp_path):
+    (tmp_path / "flaky.py").write_text(
+        "from tests.experiments.fault_sweep.models import till\n"
+        "def model(seed=1):\n"
+        f"    if seed == 4: {trouble}\n"
+        "    return till(seed)\n"
+    )
+    options = ["--until", 4, "--schedules", 5, "--workers", 0]
+    done = command_line("fault-sweep", "flaky.py:model", *options, folder=tmp_path)
+    assert done.returncode == code
+    assert done.stdout.startswith(headline)

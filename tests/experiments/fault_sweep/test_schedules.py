@@ -2,6 +2,8 @@
 
 import itertools
 import pickle
+import subprocess
+import sys
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 
@@ -10,6 +12,7 @@ import pytest
 import foundation_lab as fl
 from foundation_lab import lab, testing
 from foundation_lab.errors import ModelDefect, RunInterrupted, ignoring_warnings
+from tests.cli.running import ROOT
 from tests.experiments.fault_sweep.models import (
     ONCE,
     bank,
@@ -69,6 +72,7 @@ def test_printed_test_fails_until_the_bug_is_fixed(found):
     assert gate_of(found, till=lambda seed, bug: till(seed))
     assert found.frame["test"][0] in str(found)
     assert "lab.explain(result.recording(0))" in str(found)
+    assert "shop.charged(order=" in str(found)
 
 
 def test_chart_has_a_lane_for_each_place(found):
@@ -78,11 +82,34 @@ def test_chart_has_a_lane_for_each_place(found):
 
 
 def test_workers_and_executors_give_the_same_result(found):
+    assert searched(till, 20, overrides=BUG, workers=2).frame.equals(found.frame)
     with ThreadPoolExecutor(2) as executor:
         other = searched(till, 20, overrides=BUG, workers=None, executor=executor)
     assert other.frame.equals(found.frame)
     assert other.runs == found.runs
     assert pickle.loads(pickle.dumps(other)).recording(0).digest == found.recording(0).digest
+
+
+@pytest.mark.server
+def test_dask_gives_the_same_result(found):
+    pytest.importorskip("distributed")
+    program = """
+from distributed import Client, LocalCluster
+from tests.experiments.fault_sweep.models import lab, till
+here = dict(host="127.0.0.1", dashboard_address=None, worker_dashboard_address="127.0.0.1:0")
+with LocalCluster(n_workers=1, threads_per_worker=2, **here) as cluster, Client(cluster) as client:
+    found = lab.fault_sweep(till, until=12, schedules=20, overrides={"bug": True}, executor=client)
+print(found.frame["test"].item(), found.runs)
+"""
+    printed = subprocess.check_output([sys.executable, "-c", program], cwd=ROOT, text=True)
+    assert printed == f"{found.frame['test'].item()} {found.runs}\n"
+
+
+def test_other_first_seed_gives_other_schedules():
+    found = searched(till, 20, overrides={**BUG, "seed": 1000})
+    assert found.frame["seed"].item() in range(1000, 1020)
+    with pytest.warns(ModelDefect):
+        assert not gate_of(found)
 
 
 def test_only_the_chosen_targets_faults_durations_and_seeds_are_used():
@@ -130,6 +157,33 @@ def test_limit_counts_only_if_the_system_does_not_recover():
     assert not gate_of(found)
     assert gate_of(found, kiosk=partial(kiosk, timeout=0.1))
     assert searched(kiosk, 6, overrides={"timeout": 0.1}, **ERRORS)
+
+
+@pytest.mark.parametrize("raises", [False, True])
+def test_defect_that_only_the_longer_run_reaches_is_a_rule(raises):
+    """The pause leaves 25 jobs, which take 28 s to clear, so some wait after the usual end."""
+
+    def busy(seed=1):
+        def query():
+            start = sim.now
+            yield from db.request()
+            if start > 21 and sim.now > start + 1:
+                sim.telemetry.emit("shop.late", why={}["why"] if raises else "backlog")
+
+        sim = fl.Simulation(seed)
+        db = fl.Backend(sim, "db", service_time=0.17)
+        fl.Workload(sim, "web", fl.constant_rate(5), query)
+        testing.monitor(sim, testing.never("shop.late")).attach()
+        return sim
+
+    pause = fl.Pause(start=7, duration=5)
+    found = searched(busy, 1, until=20, at_most={"p99": 0.5}, faults=[pause])
+    (row,) = found.frame.to_dicts()
+    assert ("KeyError" if raises else "shop.late") in row["rule"]
+    assert (row["faults"], row["minimal"]) == (1, True)
+    assert 21 < row["broken_at"] <= found.recording(0).facts.until
+    assert "until=40" in row["test"]
+    assert not found.cautions
 
 
 def test_slow_recovery_is_a_caution():

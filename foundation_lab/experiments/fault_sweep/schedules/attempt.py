@@ -53,10 +53,10 @@ class Plan(NamedTuple):
     seed: int
 
 
-def replayed(models: Models, faults: tuple[Fault, ...], seed: int) -> Outcome:
+def replayed(models: Models, probe: Probe, seed: int) -> Outcome:
     """Run a model with some faults, as `inject=` does."""
-    model = models.of(Probe(faults, seed), ())
-    return _judged(models, lambda: model.run(seed), faults, Counter())
+    model = models.of(probe, ())
+    return _judged(models, lambda: model.run(seed), probe.faults, Counter())
 
 
 def drawn(models: Models, dice: Dice, plan: Plan, until: float | None, seed: int) -> Outcome:

@@ -17,7 +17,6 @@ from foundation_lab.experiments.fault_sweep.result import row_of, with_test
 from foundation_lab.experiments.fault_sweep.wording import PARTIAL
 from foundation_lab.experiments.metrics import Limit
 from foundation_lab.prose import Note, code, sentence
-from foundation_lab.recording.schema import COUNTEREXAMPLE
 from foundation_lab.units.formatting import count_text, duration_text, first_few
 from foundation_lab.units.values import COUNT, SECONDS, TEXT
 
@@ -170,7 +169,7 @@ class FaultSchedules(Result):
         if not self._rows:
             return
         if text := self._rows[0].hit.text:
-            yield text.partition(COUNTEREXAMPLE)[0]
+            yield text
             yield f"to see why, call {code('lab.explain(result.recording(0))')}"
         else:
             yield f"to see why, call {code('lab.impact(result.recording(0))')}"
@@ -219,7 +218,7 @@ def cautions_on(search: ScheduleSearch, rows: Sequence[Row]) -> Iterator[str]:
         yield Note(
             "the model has no monitors and no limits, so only exceptions and the invariants of "
             "components count",
-            "state what must hold with `testing.monitor`",
+            "state what must hold with `testing.monitor` or `at_most=`",
         )
     if search.slow:
         limit, times = search.slow.most_common(1)[0]

@@ -61,8 +61,8 @@ _LIGHTENING: Final = (10, 10, 20, 20, 40)
 _SHRINKING_RUNS: Final = 4 * (BUDGET + sum(_LIGHTENING))
 """The runs for shrinking, of which each rule gets an equal share if there are more than four."""
 
-_RUNS_PER_LIMIT_CHECK: Final = 4
-"""A run of the usual and of twice the length, each with the faults and without."""
+_RUNS_PER_LIMIT_CHECK: Final = 5
+"""Runs of the usual and of twice the length, with the faults and without, and one replay."""
 
 _LIMIT_BUDGET: Final = 40
 """The lists that are tried for a limit. A run that does not recover is slow."""
@@ -159,24 +159,46 @@ class ScheduleSearch:
             plans.append(Plan(self._dice.habits(rng, cues), f"fault schedule {number}", seed))
         # Limits need further runs, and Ctrl-C should find few schedules half judged.
         size = self._runner.at_once if self.limits else len(plans)
+        late: list[Hit] = []
         for first in range(0, len(plans), size):
-            unbroken = []
-            for plan, outcome in self._drawn(plans[first : first + size], None):
-                if not isinstance(outcome, Attempt):
-                    self.errors.append(f"seed {plan.seed}: {outcome.error}")
-                    continue
-                self._learn_from(outcome)
-                for hit in _hits_in(outcome, plan):
-                    self._note(hit)
-                if self.limits and not outcome.defects:
-                    unbroken.append(Probe(outcome.schedule, plan.seed))
+            for probe, missed in self._unbroken(plans[first : first + size]):
+                if missed and (hits := self._late_hits(probe)):
+                    late += hits
                 else:
-                    self._count()
-            for probe, missed in zip(unbroken, self._missed(unbroken), strict=True):
-                self.slow.update(limit for limit in missed if not missed[limit])
-                for limit in filter(missed.get, missed):
-                    self._note(self._limit_hit(limit, probe))
+                    self.slow.update(limit for limit in missed if not missed[limit])
+                    for limit in filter(missed.get, missed):
+                        self._note(self._limit_hit(limit, probe))
                 self._count()
+        for hit in late:  # last, so that the order of the hits does not depend on `size`
+            self._note(hit)
+
+    def _unbroken(self, plans: Sequence[Plan]) -> Iterator[tuple[Probe, dict[Limit, bool]]]:
+        """Run some plans. Return those that only limits can still break, each with `_missed`."""
+        probes = []
+        for plan, outcome in self._drawn(plans, None):
+            if not isinstance(outcome, Attempt):
+                self.errors.append(f"seed {plan.seed}: {outcome.error}")
+                continue
+            self._learn_from(outcome)
+            probe = Probe(outcome.schedule, plan.seed)
+            for hit in _hits_in(outcome, probe, plan.habits):
+                self._note(hit)
+            if self.limits and not outcome.defects:
+                probes.append(probe)
+            else:
+                self._count()
+        return zip(probes, self._missed(probes), strict=True)
+
+    def _late_hits(self, probe: Probe) -> list[Hit]:
+        """Return the defects of the longer run that was to show a recovery, such as an overflow."""
+        longer = probe._replace(is_doubled=True)
+        (trial,) = self._runner.trials([longer])
+        return [*_hits_in(self._replayed(longer), longer)] if trial.defect else []
+
+    def _replayed(self, probe: Probe) -> Outcome:
+        call = partial(replayed, self._runner.models, probe)
+        (outcome,) = self._runner.unmeasured([(call, probe.seed)])
+        return outcome
 
     def _drawn(self, plans: Sequence[Plan], until: float | None) -> Iterator[tuple[Plan, Outcome]]:
         run = partial(drawn, self._runner.models, self._dice)
@@ -242,7 +264,7 @@ class ScheduleSearch:
         if isinstance(rule, Limit):
             budget = min(_LIMIT_BUDGET, runs // _RUNS_PER_LIMIT_CHECK)
         else:
-            if runs >= BUDGET + sum(_LIGHTENING):
+            if hits[0].habits and runs >= BUDGET + sum(_LIGHTENING):
                 hits[:1] = self._lightened(hits[0])
             budget = min(BUDGET, runs) - _MOST_REPLAYS
         for hit in hits[:_MOST_REPLAYS]:
@@ -272,7 +294,7 @@ class ScheduleSearch:
                 other
                 for plan, outcome in self._drawn(plans, until)
                 if isinstance(outcome, Attempt)
-                for other in _hits_in(outcome, plan)
+                for other in _hits_in(outcome, Probe(outcome.schedule, plan.seed), plan.habits)
                 if other.rule == hit.rule
             ]
             best = min([best, *again], key=_weight)
@@ -286,14 +308,14 @@ class ScheduleSearch:
         """Make a run for `without_spare_faults`, and add it to `found` if it breaks the rule."""
         if not all(map(self._dice.allows, faults)):  # rounding has moved one
             return None
-        probe = Probe(tuple(faults), hit.probe.seed)
+        probe = hit.probe._replace(faults=tuple(faults))
         if isinstance(hit.rule, Limit):
+            probe = probe._replace(is_doubled=False)
             if not self._missed([probe])[0].get(hit.rule):
                 return None
             again = self._limit_hit(hit.rule, probe)
         else:
-            call = partial(replayed, self._runner.models, probe.faults)
-            (outcome,) = self._runner.unmeasured([(call, probe.seed)])
+            outcome = self._replayed(probe)
             if (time := broken_at(outcome.defects, hit.rule)) is None:
                 return None
             text = next(each.text for each in outcome.defects if each.rule == hit.rule)
@@ -304,11 +326,10 @@ class ScheduleSearch:
         return again.time
 
 
-def _hits_in(attempt: Attempt, plan: Plan) -> Iterator[Hit]:
-    probe = Probe(attempt.schedule, plan.seed)
-    for rule, defect in {each.rule: each for each in reversed(attempt.defects)}.items():
+def _hits_in(outcome: Outcome, probe: Probe, habits: Sequence[Habit] = ()) -> Iterator[Hit]:
+    for rule, defect in {each.rule: each for each in reversed(outcome.defects)}.items():
         time = math.inf if defect.time is None else defect.time
-        yield Hit(rule, probe, defect.text, time, plan.habits)
+        yield Hit(rule, probe, defect.text, time, habits)
 
 
 def _weight(hit: Hit) -> int:
