@@ -195,10 +195,13 @@ class _Values:
     def _text(self, name: object, value: Any) -> str:
         if isinstance(value, Opaque):
             return f"<{value.name}>"
-        self._secrets |= secrets_in(name, value)
+        secrets = secrets_in(name, value)
+        self._secrets |= secrets
         if isinstance(value, float):  # the fields of a model's own events are stored as floats
             return noted(name, int(value) if value.is_integer() else float(f"{value:.7g}"))
         text = noted(name, value)
+        if secrets and isinstance(value, bytes):  # not even its length is shown
+            return text
         if isinstance(value, list | tuple | set | dict | str | bytes) and text.startswith("<"):
             return f"<{type(value).__name__} of {len(value):,}>"
         return text

@@ -84,3 +84,8 @@ def test_a_collection_does_not_hide_what_else_a_crash_lost():
 
     assert "ram.voted lost" in explanation.frame.filter(event="crashes")["detail"].item()
     assert "ram.voted lost" in explanation.plot().to_json()
+
+
+def test_a_secret_of_bytes_does_not_show_its_length():
+    frame = explained(dict, lambda value: value.update(password=b"opensesame")).frame
+    assert frame.filter(event="changes")["detail"][-1] == "ram.x.password=***"
