@@ -158,6 +158,7 @@ class Chart:
         has_joint_tooltip: Whether one tooltip lists all marks at a horizontal position.
         height: The height in pixels.
         width: The width in pixels; by default that of the page.
+        least_width: The pixels that a panel needs on a page. A narrower page scrolls it sideways.
         margins: The room for the title and the labels of the axes.
     """
 
@@ -173,6 +174,7 @@ class Chart:
     has_joint_tooltip: bool = False
     height: int
     width: int | None = None
+    least_width: int = 0
     margins: Margins = USUAL_MARGINS
 
     def __post_init__(self) -> None:

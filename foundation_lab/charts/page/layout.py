@@ -139,6 +139,8 @@ def layout_of(chart: Chart, title: str) -> Layout:
         style += f";--fit:{_PRINTED_HEIGHT / height:.2f}"
 
     drawn = "".join(_row(row, rows, periods) for row in rows)
+    if chart.least_width:
+        drawn = f'<div class="sideways" style="--needed:{chart.least_width}px">{drawn}</div>'
     html = (
         f'<div class="plot themed" style="{style}">'
         + (f'<p class="title">{safe(title)}</p>' if title else "")

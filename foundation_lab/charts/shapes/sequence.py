@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import html
 import re
 from bisect import bisect_left, bisect_right
 from dataclasses import replace
@@ -9,6 +10,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias
 
 import msgspec
 
+from foundation_lab.charts.drawing.texts import text_width
 from foundation_lab.charts.palette import (
     BLACK,
     BLUE,
@@ -44,6 +46,9 @@ _ON_LIFELINE: Final = {
 
 _ABOVE_NAMES: Final = 16
 """The pixels above a diagram whose title is the heading of its section."""
+
+_MOST_FOR_TEXTS: Final = 1_000
+"""The most pixels that a diagram claims for its texts, so that they scroll only a narrow page."""
 
 _LONG_NUMBER: Final = re.compile(r"(?<![\w.])\d+\.\d{5,}(?!\d|\.\d)")
 """A number with more decimals than people write, which is not part of a name or a version."""
@@ -81,7 +86,9 @@ class Sequence(NamedTuple):
 
     def chart(self) -> Chart:
         """Return the diagram."""
-        return from_plotly(*self.traces_and_layout())
+        drawing = _Drawing(self.rows)
+        chart = from_plotly(*drawing.parts(self.title, self.note))
+        return replace(chart, least_width=drawing.least_width())
 
     def untitled_chart(self) -> Chart:
         """Return the diagram for a section of a page, which has a heading of its own."""
@@ -185,11 +192,29 @@ class _Drawing:
             layout["width"] = 90 * len(self.places) + 100
         return [self._trace(name) for name in self.traces if self.points[name]], layout
 
+    def least_width(self) -> int:
+        """Return the pixels that keep the names apart and every text inside, after `parts`.
+
+        A text of 150 pixels that starts at the middle lifeline has half of the width, so it needs
+        a diagram of 300 pixels.
+        """
+        widths = [0.0]
+        for text in self.texts:
+            left = (text["x"] + 0.5) / self.columns
+            rooms = {"left": 1 - left, "right": left, "center": 2 * min(left, 1 - left)}
+            pixels = text_width(html.unescape(text["text"])) + abs(text.get("xshift", 0))
+            widths.append(pixels / rooms[text.get("xanchor", "center")])
+        names = [text_width(html.unescape(self._short(name))) for name in self.places]
+        for_names = max(names, default=0) * self.columns
+        return round(max(min(max(widths), _MOST_FOR_TEXTS), for_names))
+
+    def _short(self, name: str) -> str:
+        return label(name, max(11, 110 // self.columns))
+
     def _names(self, y: float) -> None:
-        longest = max(11, 110 // self.columns)
         for name, x in self.places.items():
             style = {"font": {"size": 12, "color": WHITE}, "bgcolor": BLACK, "borderpad": 2}
-            self._text(label(name, longest), x, y, hovertext=label(name, 120), **style)
+            self._text(self._short(name), x, y, hovertext=label(name, 120), **style)
 
     def _arrow(self, row: Row, y: float) -> None:
         data = row.data

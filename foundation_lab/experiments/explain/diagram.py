@@ -14,8 +14,8 @@ if TYPE_CHECKING:
 
     from foundation_lab.experiments.explain.wording import Line
 
-_ROW_CHARACTERS: Final = 56
-"""Two typical changes, and about the width of a phone."""
+_ROW_CHARACTERS: Final = 32
+"""Two short changes, and about what fits beside a lifeline on a phone."""
 
 
 def diagram_of(lines: Iterable[Line], title: str, note: str) -> Sequence:

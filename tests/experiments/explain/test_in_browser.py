@@ -1,0 +1,30 @@
+"""The diagram of an explanation can be read on a screen of any width."""
+
+import pytest
+
+from foundation_lab import lab
+from tests.experiments.explain.models import charged_twice
+from tests.reporting.chromium import CHROMIUM, FLAGS, FLAWS, NEEDS_CHROMIUM
+
+pytestmark = NEEDS_CHROMIUM
+
+TEXTS_OUTSIDE = """(panel) => {
+  const room = panel.getBoundingClientRect();
+  const isOutside = ({ left, right }) => left < room.left || right > room.right;
+  const texts = [...panel.querySelectorAll("text")];
+  return [texts.length, texts.filter((text) => isOutside(text.getBoundingClientRect())).length];
+}"""
+
+
+def test_no_text_leaves_the_diagram(tmp_path):
+    path = lab.explain(charged_twice()).report(tmp_path / "story.html")
+
+    with pytest.importorskip("playwright.sync_api").sync_playwright() as playwright:
+        page = playwright.chromium.launch(executable_path=CHROMIUM, args=FLAGS).new_page()
+        page.goto(path.as_uri())
+        for width in (1200, 390, 320):
+            page.set_viewport_size({"width": width, "height": 800})
+            texts, outside = page.locator(".panel").evaluate(TEXTS_OUTSIDE)
+            assert texts > 10
+            assert outside == 0
+            assert page.evaluate(FLAWS) == []
