@@ -17,6 +17,7 @@ from tests.experiments.fault_sweep.models import (
     ONCE,
     bank,
     billing,
+    counter,
     gate_of,
     kiosk,
     raft,
@@ -128,6 +129,21 @@ def test_only_the_chosen_targets_faults_durations_and_seeds_are_used():
     assert {round(row["end"] - row["start"], 6) for row in rows} == {0.25}
     assert max(row["end"] for row in rows) <= 9
     assert {sim.seed for sim in runs[1:]} == {7, 9}
+
+
+@pytest.mark.parametrize("fault", [fl.SlowDown(factor=10), fl.LoadStep(factor=3)])
+def test_factors_are_not_multiplied(fault):
+    runs = []
+
+    def watched(seed=1):
+        runs.append(sim := counter(seed, is_closed=False))
+        return sim
+
+    searched(watched, 8, faults=[fault])
+    schedules = [sim.recording.faults.sort("start") for sim in runs[1:]]
+    assert max(frame.height for frame in schedules) > 1
+    for frame in schedules:
+        assert (frame["start"][1:] >= frame["end"][:-1]).all()
 
 
 def test_agents_get_splits_and_faults_of_links():

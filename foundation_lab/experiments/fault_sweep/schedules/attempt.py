@@ -16,7 +16,7 @@ from msgspec.structs import replace
 
 from foundation_lab.errors import SimulationFailed
 from foundation_lab.experiments.failures import error_text, line_of
-from foundation_lab.experiments.fault_sweep.schedules.habits import Cue
+from foundation_lab.experiments.fault_sweep.schedules.habits import Cue, multiplies
 from foundation_lab.experiments.fault_sweep.search import Probe
 from foundation_lab.experiments.models.function import FunctionModel
 from foundation_lab.experiments.outcome import Outcome
@@ -169,6 +169,8 @@ class _Striker:
                 self._busy_until[number, victim] = start + habit.lasts
 
     def _schedule(self, sim: Simulation, fault: Fault) -> None:
+        if multiplies(fault, self.faults):
+            return
         with suppress(ValueError):  # the target has left, or does not exist with this seed
             first, *others = targets = targets_named(sim, fault.service, fault)
             schedule_faults(sim, targets if others else first, replace(fault, service=""))

@@ -22,10 +22,11 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from msgspec.structs import replace
 
 from foundation_lab.experiments.fault_sweep.cells import own_length
-from foundation_lab.faults import Crash
+from foundation_lab.faults import Crash, LoadStep
+from foundation_lab.faults.service_faults import Slowing
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
+    from collections.abc import Iterable, Mapping, Sequence
     from random import Random
 
     from foundation_lab.experiments.fault_sweep.cells import Timing
@@ -217,6 +218,24 @@ class Dice:
     @property
     def _digits(self) -> int:
         return 5 - math.floor(math.log10(self._length))
+
+
+def multiplies(fault: Fault, others: Iterable[Fault]) -> bool:
+    """Return whether a fault's factor would be multiplied by that of a like one.
+
+    Three overlapping slowdowns of 10 make a call of 50 ms last 50 s. No model survives that, and
+    nobody has asked for a factor of 1,000.
+    """
+    return isinstance(fault, Slowing | LoadStep) and any(
+        (type(other), other.service) == (type(fault), fault.service)
+        and fault.start < _end(other)
+        and other.start < _end(fault)
+        for other in others
+    )
+
+
+def _end(fault: Fault) -> float:
+    return fault.start + fault.length(fault.duration)
 
 
 def _place(rng: Random, kind: Kind, victim: str, peer: str | None) -> dict[str, object]:

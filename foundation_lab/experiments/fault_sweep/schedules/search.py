@@ -25,7 +25,7 @@ from itertools import count, islice
 from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias
 
 from foundation_lab.experiments.fault_sweep.schedules.attempt import Attempt, Plan, drawn, replayed
-from foundation_lab.experiments.fault_sweep.schedules.habits import Cue, Dice, Habit
+from foundation_lab.experiments.fault_sweep.schedules.habits import Cue, Dice, Habit, multiplies
 from foundation_lab.experiments.fault_sweep.search import Probe
 from foundation_lab.experiments.fault_sweep.trial import misses_beyond
 from foundation_lab.experiments.metrics import Limit
@@ -306,8 +306,9 @@ class ScheduleSearch:
 
     def _breaks(self, hit: Hit, found: dict[str, Hit], faults: Sequence[Fault]) -> float | None:
         """Make a run for `without_spare_faults`, and add it to `found` if it breaks the rule."""
-        if not all(map(self._dice.allows, faults)):  # rounding has moved one
-            return None
+        for place, fault in enumerate(faults):  # rounding may have moved one
+            if not self._dice.allows(fault) or multiplies(fault, faults[:place]):
+                return None
         probe = hit.probe._replace(faults=tuple(faults))
         if isinstance(hit.rule, Limit):
             probe = probe._replace(is_doubled=False)
