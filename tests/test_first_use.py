@@ -29,6 +29,50 @@ def test_analyses_import_neither_scipy_stats_nor_pandas():
     assert modules & {"polars", "scipy.stats", "pandas"} == {"polars"}
 
 
+REPORT = """
+import sys
+import foundation_lab as fl
+
+def shop(seed=1):
+    sim = fl.Simulation(seed=seed)
+    fl.Workload(sim, "web", fl.poisson(20), fl.Backend(sim, "db", service_time=0.01).request)
+    fl.inject(sim, sim.components["backend", "db"], fl.SlowDown(factor=3, start=4, duration=2))
+    return sim
+
+fl.lab.report(fl.lab.run(shop, until=10), "report.html")
+print(*sys.modules)
+"""
+
+OWN_CACHE = """
+from foundation_lab import CustomService
+
+class Cache(CustomService): ...
+
+print(Cache.kind)
+"""
+
+
+def test_a_report_imports_only_the_parts_that_its_run_needs(tmp_path):
+    output = subprocess.check_output([sys.executable, "-c", REPORT], cwd=tmp_path, text=True)
+    modules = {name.removeprefix("foundation_lab.") for name in output.split()}
+    assert "services.backend.backend" in modules
+    assert not modules & {
+        "analytics.changes.result",
+        "analytics.explore.frame_source",
+        "analytics.queues.queueing",
+        "experiments.explain.api",
+        "pydantic_core",
+        "services.queue",
+        "services.retry",
+        "workloads.sessions",
+    }
+
+
+def test_a_custom_service_avoids_the_kind_of_a_service_that_was_not_imported():
+    output = subprocess.check_output([sys.executable, "-c", OWN_CACHE], text=True)
+    assert output.strip() == "custom_cache"
+
+
 def explain_a_typo():
     text = "name: small\nhorizon: 1\nservices:\n  db: {kind: backend, concurency: 2}"
     with pytest.raises(InvalidFile, match="Did you mean 'concurrency'"):

@@ -145,7 +145,8 @@ def compact_calls(recording: Events, *, keep: bool = True) -> pl.DataFrame:
         or not any(part.completes for part in parts.values())
     ):
         return recording.calls[_COMPACT]
-    if (calls := if_remembered(recording, compact_calls)) is None:
+    calls: pl.DataFrame | None = if_remembered(recording, compact_calls)
+    if calls is None:
         calls = _with_spans(recording, _merged(list(_compact_batches(recording, parts))), parts)
     if keep:
         remembered(recording, compact_calls, lambda: calls, for_any_facts=True)

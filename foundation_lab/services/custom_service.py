@@ -12,12 +12,12 @@ from typing import Any, ClassVar
 from foundation_lab.distributions.distribution import Distribution, as_distribution
 from foundation_lab.faults import Fault
 from foundation_lab.faults.impairments import OF_WHOLE_CALLS, SLOWING
+from foundation_lab.services.catalogue import built_in_services
 from foundation_lab.services.custom.job_log import JobLog
 from foundation_lab.services.custom.jobs import Job, Jobs
 from foundation_lab.services.custom.methods import (
     USUAL_CALLS,
     Method,
-    is_built_in,
     mentions,
     methods_of,
     waits,
@@ -119,7 +119,8 @@ class CustomService(Service):
         if cls.kind == CustomService.kind:
             kind = re.sub(r"(?<=[a-z0-9])(?=[A-Z])", "_", cls.__name__).lower()
             # Under a built-in kind, summaries would count that kind's events, and find none.
-            cls.kind = f"custom_{kind}" if kind in _built_in_kinds(Service) else kind
+            is_taken = any(each.kind == kind for each in built_in_services())
+            cls.kind = f"custom_{kind}" if is_taken else kind
         if _uses_work(cls):
             cls.possible_faults = tuple(dict.fromkeys((*cls.possible_faults, *SLOWING)))
         _refuse_background_calls(cls)
@@ -329,10 +330,6 @@ class CustomService(Service):
             return  # the service went down before this process started
         with suppress(Dropped), self._call_guard.inside():
             yield from invoke(self.main)
-
-
-def _built_in_kinds(base: type[Service]) -> set[str]:
-    return {base.kind}.union(*map(_built_in_kinds, filter(is_built_in, base.__subclasses__())))
 
 
 def _refuse_background_calls(cls: type[CustomService]) -> None:

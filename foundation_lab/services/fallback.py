@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import partial
 from typing import TYPE_CHECKING, Any, ClassVar
 
 from foundation_lab._interface.suggestions import explains_keywords
@@ -121,7 +122,7 @@ class Fallback(CountingService):
                     raise
             used = True
             self._emit(events.fallback.Used(self.name, error_name(error), self.source))
-            return (yield from invoke(lambda: self._answer(error, facts)))
+            return (yield from invoke(partial(self._answer, error, facts)))
         finally:
             self.in_flight -= 1
             if not used:

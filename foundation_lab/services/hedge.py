@@ -287,5 +287,6 @@ class _Race:
 def _discard(attempt: Process) -> None:
     """Ignore how an attempt has ended, unless it shows a bug."""
     ignore_failure(attempt)
-    if attempt.defused:  # the frames of the traceback refer to the process that holds the error
-        attempt.value.__traceback__ = None
+    error = attempt.value
+    if attempt.defused and isinstance(error, BaseException):
+        error.__traceback__ = None  # its frames refer to the process that holds the error

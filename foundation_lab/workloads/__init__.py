@@ -7,41 +7,8 @@ Start with `workload`, the open-loop client.
 - `closed_loop`, `sessions`: users who wait for each response before they continue.
 """
 
-from foundation_lab.workloads.arrivals import (
-    constant_rate,
-    counts_per_interval,
-    piecewise,
-    poisson,
-    timestamps,
-)
-from foundation_lab.workloads.bursts import bootstrap_arrivals, on_off, switching
-from foundation_lab.workloads.changing_rates import diurnal, ramp, sinusoidal, spikes, staircase
-from foundation_lab.workloads.closed_loop import ClosedLoop
-from foundation_lab.workloads.sessions import PageGraph, Sessions
-from foundation_lab.workloads.trace_replay import TraceReplay, from_recording
-from foundation_lab.workloads.workload import PacedUsers, Workload
+# The public names are listed in `__init__.pyi` and loaded on first use.
 
-__all__ = [
-    "ClosedLoop",
-    "PacedUsers",
-    "PageGraph",
-    "Sessions",
-    "TraceReplay",
-    "Workload",
-    "bootstrap_arrivals",
-    "constant_rate",
-    "counts_per_interval",
-    "diurnal",
-    "from_recording",
-    "on_off",
-    "piecewise",
-    "poisson",
-    "ramp",
-    "sinusoidal",
-    "spikes",
-    "staircase",
-    "switching",
-    "timestamps",
-]
+from foundation_lab._interface.lazy_names import lazy_names
 
-__dir__ = __all__.copy  # completion offers only these
+__getattr__, __dir__, __all__ = lazy_names(__name__, __file__)

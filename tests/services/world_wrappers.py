@@ -46,9 +46,9 @@ from foundation_lab.services import (
     fibonacci_backoff,
     fixed_backoff,
     linear_backoff,
+    pool_presets,
     retry_after_or,
 )
-from foundation_lab.services.connection_pool import presets as pool_presets
 from foundation_lab.simulation.invocation import invoke
 from foundation_lab.simulation.node_clock import NodeClock
 from foundation_lab.simulation.queues.disciplines import (

@@ -12,7 +12,6 @@ import polars as pl
 
 from foundation_lab.analytics.arguments import group_columns, require_numbers
 from foundation_lab.analytics.explore import subjects
-from foundation_lab.analytics.explore.frame_source import read_frame
 from foundation_lab.analytics.explore.journey_cautions import cautions_on_journeys, doubts_about
 from foundation_lab.analytics.explore.query import SERIES, STREAM, Query, Scope
 from foundation_lab.analytics.explore.subjects import Label, Subject
@@ -166,6 +165,8 @@ def _read(data: Any, query: Query) -> Source:
         return _with_event_series(data, query)
     if isinstance(data, Events) and not holds_series(data):
         return _of_run(data, query)
+    from foundation_lab.analytics.explore.frame_source import read_frame  # noqa: PLC0415  (not for runs)
+
     query, scope, found = read_frame(data, query)
     return Source(data, query, scope, found, horizon=scope.period if scope.has_times else None)
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from foundation_lab.documents.blocks import Section
-from foundation_lab.experiments.explain.api import explanation_of
 from foundation_lab.experiments.explain.problem import problem_named
 from foundation_lab.reporting.findings.faults import spare_reruns
 from foundation_lab.reporting.run_report.request import Medium
@@ -22,6 +21,8 @@ def story(request: Request) -> Iterator[Section]:
     problem = problem_named(run.facts, None)
     if problem is None or not run.facts.is_simulated or not problem.has_steps:
         return
+    from foundation_lab.experiments.explain.api import explanation_of  # noqa: PLC0415  (rarely needed)
+
     reruns = spare_reruns(run, faults)
     essential = {
         fault.plan

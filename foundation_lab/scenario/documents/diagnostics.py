@@ -12,8 +12,6 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import NamedTuple, TypeAlias
 
-from pydantic_core import PydanticCustomError
-
 from foundation_lab.errors import nearest
 
 Data: TypeAlias = "bool | int | float | str | list[Data] | dict[str, Data] | None"
@@ -150,5 +148,7 @@ def refuse(problems: Iterable[tuple[DataPath, str]]) -> None:
     """
     found = list(problems)
     if found:
+        from pydantic_core import PydanticCustomError  # noqa: PLC0415  (slow to import)
+
         text = "\n".join(f"{dotted(path)}: {message}" for path, message in found)
         raise PydanticCustomError("references", "{text}", {"text": text, "problems": found})

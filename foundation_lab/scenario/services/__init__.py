@@ -38,6 +38,7 @@ from foundation_lab.scenario.services.queue import BrokerSpec, ConsumerSpec, Que
 from foundation_lab.scenario.services.server import ServerSpec
 from foundation_lab.scenario.services.service import ServiceSection, section_of
 from foundation_lab.scenario.services.supervisor import SupervisorSpec
+from foundation_lab.services.catalogue import built_in_services
 
 _WRITTEN: tuple[type[ServiceSection], ...] = (
     BackendSpec,
@@ -69,11 +70,9 @@ _WRITTEN: tuple[type[ServiceSection], ...] = (
 def _derived_sections() -> list[type[ServiceSection]]:
     """Return a section for each exported service that takes calls and has no written one."""
     written = {section.tag() for section in _WRITTEN}
-    exported = (getattr(classes, name) for name in classes.__all__)
     return [
         section_of(each)
-        for each in exported
-        if isinstance(each, type) and issubclass(each, classes.Service)
+        for each in built_in_services()
         if hasattr(each, "call") or hasattr(each, "request")
         if each.kind not in written
         if each is not classes.CustomService  # only its subclasses do anything

@@ -26,7 +26,8 @@ from foundation_lab.scenario.schema.section import (
     filled_in,
 )
 from foundation_lab.scenario.services.service import ServiceSection
-from foundation_lab.services.connection_pool import options, presets
+from foundation_lab.services import pool_presets
+from foundation_lab.services.connection_pool import options
 from foundation_lab.units.quantities import many
 
 # -- Concurrent calls ------------------------------------------------------------------------------
@@ -163,8 +164,8 @@ register_type("Order", options.Order)
 register_type("OpenedBy", options.OpenedBy)
 
 PRESETS = {
-    "hikaricp": presets.hikaricp(),
-    "sqlalchemy_queue_pool": presets.sqlalchemy_queue_pool(),
+    "hikaricp": pool_presets.hikaricp(),
+    "sqlalchemy_queue_pool": pool_presets.sqlalchemy_queue_pool(),
 }
 
 

@@ -128,8 +128,11 @@ def _watching_calls(simulation: Simulation, item: Any) -> Iterator[None]:
         calls = simulation._ending._calls
         if calls is None or simulation.running:  # a run has its own watch, which ends with it
             return
+        from foundation_lab.services.catalogue import built_in_services  # noqa: PLC0415  (heavy)
+
         del vars(simulation)["add"]
         calls.is_of_a_test = True
+        built_in_services()  # the search knows only imported classes, and the test may use more
         fixtures = getattr(getattr(item, "_fixtureinfo", None), "name2fixturedefs", {}).values()
         calls.look_at([getattr(item, "obj", None), [found[-1].func for found in fixtures]])
         watching.enter_context(calls.watching())

@@ -8,7 +8,8 @@ from functools import cache, cached_property
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar
 
 from foundation_lab.recording.replay import records
-from foundation_lab.services import Backend, ResourceManager, Server, Service
+from foundation_lab.services import Backend, ResourceManager, Server
+from foundation_lab.services.catalogue import built_in_services
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.telemetry import events
 from foundation_lab.telemetry.event import NAMESPACE, RESERVED_FIELDS, Event, catalogue, fields_of
@@ -140,7 +141,7 @@ class Subject:
             return [Part(name, kind, _families(type(each), kind)) for (kind, name), each in named]
         if events.service.Started.event_name not in self.event_names:
             return []
-        classes = {cls.kind: cls for cls in _service_classes()}
+        classes = {cls.kind: cls for cls in built_in_services()}
         started = self._run.frame(events.service.Started).select("service", "kind").rows()
         return [Part(name, kind, _families(classes.get(kind), kind)) for name, kind in started]
 
@@ -264,7 +265,7 @@ class Subject:
 @cache
 def families_of_components() -> frozenset[str]:
     """Return the families of events that only the components of certain kinds emit."""
-    of_services = [_families(cls, cls.kind) or () for cls in _service_classes()]
+    of_services = [_families(cls, cls.kind) or () for cls in built_in_services()]
     families = frozenset().union(*of_services, *_FAMILIES_BY_KIND.values())
     return families - {"service"}
 
@@ -279,10 +280,6 @@ def subclasses(cls: type[T]) -> Iterator[type[T]]:
 def is_of_this_package(thing: object) -> bool:
     """Return whether this package defines a class or a function."""
     return str(getattr(thing, "__module__", "")).startswith("foundation_lab.")
-
-
-def _service_classes() -> list[type[Service]]:
-    return [cls for cls in subclasses(Service) if is_of_this_package(cls)]
 
 
 def _families(cls: type | None, kind: str) -> frozenset[str] | None:

@@ -14,8 +14,7 @@ from foundation_lab.scenario.build import build, build_services
 from foundation_lab.scenario.model import Scenario
 from foundation_lab.scenario.services import KINDS
 from foundation_lab.scenario.services.service import ErrorName
-from foundation_lab.services.circuit_breaker import presets as breaker_presets
-from foundation_lab.services.connection_pool import presets as pool_presets
+from foundation_lab.services import breaker_presets, pool_presets
 from foundation_lab.simulation.engine import Simulation
 from tests.plain_arguments import SERVICES
 from tests.scenario.parts import BACKEND, scenario

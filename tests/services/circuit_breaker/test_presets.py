@@ -4,8 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from foundation_lab.services import CircuitBreaker, State
-from foundation_lab.services.circuit_breaker import presets as breaker_presets
+from foundation_lab.services import CircuitBreaker, State, breaker_presets
 from foundation_lab.simulation.engine import Simulation
 from tests.services.circuit_breaker.breakers import calls, play, succeed, taking
 

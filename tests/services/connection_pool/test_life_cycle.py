@@ -11,8 +11,7 @@ import simpy
 from foundation_lab.distributions.distribution import exponential
 from foundation_lab.errors import ServiceDown, ServiceError, TimedOut
 from foundation_lab.faults import CapacityLoss, Window, crash, inject
-from foundation_lab.services import ConnectionManager, Health, Supervisor
-from foundation_lab.services.connection_pool import presets as pool_presets
+from foundation_lab.services import ConnectionManager, Health, Supervisor, pool_presets
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.workloads.arrivals import poisson
 from foundation_lab.workloads.workload import Workload

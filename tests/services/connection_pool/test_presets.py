@@ -7,8 +7,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from foundation_lab.errors import CheckoutTimeout, ConnectFailed
-from foundation_lab.services import ConnectionManager
-from foundation_lab.services.connection_pool import presets as pool_presets
+from foundation_lab.services import ConnectionManager, pool_presets
 from foundation_lab.simulation.engine import Simulation
 from tests.services.connection_pool.pools import at, evictions, told, use
 

@@ -1,0 +1,60 @@
+# The public names, each with the module that defines it. They are loaded when they are first used.
+
+from foundation_lab.analytics.calls.call_trees import (
+    critical_path as critical_path,
+    incoming as incoming,
+    requests as requests,
+    self_times as self_times,
+    service_map as service_map,
+)
+from foundation_lab.analytics.calls.joins import (
+    affected as affected,
+    causes as causes,
+    correlate as correlate,
+    effects as effects,
+    journeys as journeys,
+)
+from foundation_lab.analytics.calls.messages import (
+    agent_activity as agent_activity,
+    known_messages as known_messages,
+    messages as messages,
+)
+from foundation_lab.analytics.calls.model_calls import model_usage as model_usage
+from foundation_lab.analytics.calls.workers import worker_pools as worker_pools
+from foundation_lab.analytics.changes.result import Changes as Changes
+from foundation_lab.analytics.named_series.heat_map import heat_map as heat_map
+from foundation_lab.analytics.named_series.table import time_series as time_series
+from foundation_lab.analytics.queues.finite_queues import (
+    BoundedQueue as BoundedQueue,
+    ClosedQueue as ClosedQueue,
+    interactive_response_time as interactive_response_time,
+    machine_repairman as machine_repairman,
+    mmck as mmck,
+)
+from foundation_lab.analytics.queues.queueing import (
+    ImpatientQueue as ImpatientQueue,
+    QueueFigures as QueueFigures,
+    erlang_b as erlang_b,
+    erlang_c as erlang_c,
+    md1 as md1,
+    mg1 as mg1,
+    mm1 as mm1,
+    mmc as mmc,
+    mmc_d as mmc_d,
+    priority_waits as priority_waits,
+    processor_sharing as processor_sharing,
+)
+from foundation_lab.analytics.queues.resource_usage import resource_usage as resource_usage
+from foundation_lab.analytics.queues.sojourn_times import (
+    LittlesLaw as LittlesLaw,
+    littles_law as littles_law,
+)
+from foundation_lab.analytics.queues.steady_state import (
+    ConfidenceInterval as ConfidenceInterval,
+    batch_means as batch_means,
+    confidence_interval as confidence_interval,
+    effective_sample_size as effective_sample_size,
+    run_length as run_length,
+    steady_state as steady_state,
+    warm_up as warm_up,
+)
