@@ -64,18 +64,34 @@ def panels_of(found: Overview, course_of: Callable[[Contrast, str], pl.DataFrame
             for metric in (*KEY_PERCENTILES, "error_rate")
             if row.has_outcomes or metric != "error_rate"
         ]
-    elif len(moves) == 1 and moves[0].metric in FAILURES and "wait" in moves[0].row.values:
-        # Failures can make latency look better. The time in system includes work that was cut off.
-        moves += [Move(each.row, "wait") for each in found.doubts if each.row == moves[0].row][:1]
+    context = _behind_failures(found, moves)
     panels = []
-    for move in moves:
+    for move in (*moves, *context):
         if move.row.stream is not None:
             metric = _DRAWN_AS.get(move.metric, move.metric)
-            is_harm = move.is_harm if largest else None
+            is_harm = move.is_harm if largest and move not in context else None
             course = course_of(move.row.stream, metric)
             title = panel_title(move, found.write)
             panels.append(Panel(title, metric, is_harm, move, course))
     return panels
+
+
+def _behind_failures(found: Overview, moves: list[Move]) -> list[Move]:
+    """Return the work in flight if only failures rose, while latency seemed to fall.
+
+    Latency excludes failures, so it can fall both when load is shed and when it piles up behind
+    a timeout. The work in flight tells the two apart.
+    """
+    if len(moves) != 1 or moves[0].metric not in FAILURES or not moves[0].is_harm:
+        return []
+    row = moves[0].row
+    seems_faster = any(
+        doubt.row == row and doubt.topic == "latency" and not doubt.is_harm
+        for doubt in found.doubts
+    )
+    if seems_faster and "in_flight" in row.values:
+        return [Move(row, "in_flight")]
+    return []
 
 
 def course_over_seeds(stream: Contrast, metric: str) -> pl.DataFrame:

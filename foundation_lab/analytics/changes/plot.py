@@ -39,7 +39,7 @@ _AXIS_NAMES: Final = {
     "tail": "slow outliers",
     "errors": "failed",
     "traffic": "share",
-    "in_flight": "not yet ended",
+    "in_flight": "in flight",
 }
 
 

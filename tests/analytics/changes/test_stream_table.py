@@ -242,7 +242,7 @@ def test_the_report_names_the_system_that_was_compared():
     assert render(found, "md").startswith("# shop: what changed?")
 
 
-def test_more_failures_are_drawn_above_the_time_in_system_if_latency_seems_to_fall():
+def test_more_failures_are_drawn_above_the_work_in_flight_if_latency_seems_to_fall():
     def stalling(seed=1, attempts=1):
         sim = fl.Simulation(seed)
         db = fl.Backend(sim, "db", service_time=fl.exponential(0.025), abandoned="served")
@@ -254,4 +254,4 @@ def test_more_failures_are_drawn_above_the_time_in_system_if_latency_seems_to_fa
     runs = (lab.run(stalling, until=60, overrides={"attempts": n}) for n in (1, 3))
     layout = lab.compare(*runs).plot().layout
     assert layout.yaxis.title.text.startswith("error rate")
-    assert layout.yaxis2.title.text.startswith("mean time in system")
+    assert "in flight" in layout.yaxis2.title.text
