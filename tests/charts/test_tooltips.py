@@ -126,3 +126,9 @@ def test_hidden_marks_and_points_beyond_the_axis_have_no_tooltip():
     limit = Line("limit", [0, 10], [5, 5], shows_values=False)
     marks = limit, Line("a", [-1, 4, 11], [1, 2, 3]), Points("b", [-1, 6, 11], [1, 2, 3])
     assert tooltips(chart(*marks)) == [["4 s", "a: 2"], ["6 s", "b: 2"]]
+
+
+def test_short_start_of_a_name_is_not_set_apart_from_its_end():
+    names = ["baseline", "balanced"]
+    body = graphic_of(chart(Points("p99", [1, 2], names), y=ROWS)).body
+    assert all(f"<s>{name}</s>" in body for name in names)

@@ -83,7 +83,7 @@ class Canvas:
         self.notes: list[str] = []
         self._title = title
         self._time = None if isinstance(x, Axis) else x
-        run = self._time and self._time.recording
+        run = None if self._time is None else self._time.recording
         if run is not None and (sample := sample_text(run.facts)):
             self.notes.append(sample)
         self._height = panel_height * len(headings) + _SURROUNDINGS

@@ -72,4 +72,4 @@ def _outline(x: Numbers, y: Numbers, most: int) -> Numbers:
         (first, first + y[first:end].argmin(), first + y[first:end].argmax(), end - 1)
         for first, end in pairwise([*firsts, len(x)])
     ]
-    return known[np.unique(kept)]
+    return known.take(np.unique(np.array(kept, dtype=np.int64)))
