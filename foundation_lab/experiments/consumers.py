@@ -18,7 +18,7 @@ from foundation_lab.measures.items import Items
 from foundation_lab.measures.measure import measure
 from foundation_lab.measures.periods import started_in
 from foundation_lab.measures.study import Study
-from foundation_lab.measures.tally import tally_of
+from foundation_lab.measures.tally import Part, tally_of
 from foundation_lab.recording.aggregates.aggregates import Aggregates, partial_aggregates
 from foundation_lab.recording.aggregates.sketch import Sample
 from foundation_lab.recording.work import from_aggregates
@@ -100,7 +100,7 @@ def _server_of_events(
 
     period = run.facts.warm_up or run.horizon[0], run.horizon[1]
     left = jobs._replace(started=jobs.started - jobs.finished, finished=0, ok=0, durations=[])
-    tallies = {"ended": tally_of(items, run.horizon, np.array([period])), "open": left.tally}
+    tallies = {"ended": tally_of(Part(items, run.horizon, np.array([period]))), "open": left.tally}
     figures = measure(Study.of(tallies, period))
     client = client_of(
         name,

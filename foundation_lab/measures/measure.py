@@ -12,7 +12,7 @@ import numpy as np
 
 from foundation_lab.measures.metrics import METRICS, UNITS
 from foundation_lab.measures.study import Study
-from foundation_lab.measures.tally import Tally, lengths_of, tally_of
+from foundation_lab.measures.tally import Part, Tally, lengths_of, tally_of
 from foundation_lab.units.values import COUNT, Bounds
 
 if TYPE_CHECKING:
@@ -177,7 +177,7 @@ class Metrics:
 
 def _tallied(study: Study, by: Sequence[str], edges: Numbers) -> tuple[list[Any], Tally]:
     """Return the key of each group, and a tally with a row for each group and period."""
-    tallies, keys = [], []
+    parts, keys = list[Part | Tally](), []
     seconds: dict[tuple[Any, ...], Numbers] = {}
     of_runs = [name for name in by if name != "stream"]
     run_keys = {}
@@ -189,11 +189,11 @@ def _tallied(study: Study, by: Sequence[str], edges: Numbers) -> tuple[list[Any]
         length = lengths_of(periods.clip(*run.horizon))
         seconds[run_key] = seconds.get(run_key, 0) + length
         for stream, work in run.streams.items():
-            tallies.append(_tally(work, run, periods))
+            parts.append(_part(work, run, periods))
             keys.append(tuple(stream if name == "stream" else names[name] for name in by))
             run_keys[keys[-1]] = run_key
 
-    tally = tallies[0] if len(tallies) == 1 else Tally.stacked(tallies)
+    tally = _stacked(parts)
     if len(run_keys) < len(keys):
         first_rows = {key: number * len(edges) for number, key in enumerate(run_keys)}
         targets = np.add.outer([first_rows[key] for key in keys], np.arange(len(edges)))
@@ -202,9 +202,17 @@ def _tallied(study: Study, by: Sequence[str], edges: Numbers) -> tuple[list[Any]
     return list(run_keys), replace(tally, seconds=lengths)
 
 
-def _tally(work: Items | Tally, run: Replicate, periods: Numbers) -> Tally:
+def _stacked(parts: Sequence[Part | Tally]) -> Tally:
+    """Return the rows of all parts. Tallying many together costs little more than one alone."""
+    of_items = [part for part in parts if isinstance(part, Part)]
+    if parts and len(of_items) == len(parts):
+        return tally_of(*of_items)
+    return Tally.stacked([tally_of(one) if isinstance(one, Part) else one for one in parts])
+
+
+def _part(work: Items | Tally, run: Replicate, periods: Numbers) -> Part | Tally:
     if not isinstance(work, Tally):
-        return tally_of(work, run.horizon, periods)
+        return Part(work, run.horizon, periods)
     if run.tallied:
         rows = {period: row for row, period in enumerate(run.tallied)}
         return work.taken([rows[start, end] for start, end in periods.tolist()])

@@ -39,7 +39,7 @@ def windows_between(edges: Numbers) -> Numbers:
     return np.column_stack([edges[:-1], edges[1:]])
 
 
-def cuts_of(edges: Numbers, horizon: Period) -> Numbers:
+def cuts_of(edges: Numbers, horizon: Period | tuple[Numbers, Numbers]) -> Numbers:
     """Return the times at which to cut for `edges`, allowing for times rounded to just before one.
 
     >>> cuts_of(np.array([0.0, 10.0, 60.0]), (0.0, 60.0)).tolist()

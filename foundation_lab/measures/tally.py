@@ -12,8 +12,9 @@ from __future__ import annotations
 
 import math
 from dataclasses import dataclass, fields, replace
+from functools import cache
 from itertools import chain
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 import numpy as np
 
@@ -155,70 +156,99 @@ class Tally:
         return Tally(**columns)
 
 
-def tally_of(work: Items, horizon: Period, periods: Numbers) -> Tally:
-    """Return a row for each period, given as its start and end. The periods may overlap."""
-    cuts = cuts_of(periods, horizon)
-    if horizon[0] == horizon[1]:  # the only instant of such a run is also its end
-        cuts[periods[:, 1] >= horizon[1], 1] = np.inf
+class Part(NamedTuple):
+    """Some work, the start and end of its run, and those of some periods, which may overlap."""
+
+    work: Items
+    horizon: Period
+    periods: Numbers
+
+
+def tally_of(*parts: Part) -> Tally:
+    """Return a row for each period of each part. All parts must have equally many periods."""
+    streams, periods = [part.work for part in parts], np.array([part.periods for part in parts])
+    # The axes are the part, the period, and its start and end.
+    first, last = np.array([part.horizon for part in parts], float).T[:, :, None, None]
+    cuts = cuts_of(periods, (first, last))
+    if (is_instant := first == last).any():  # the only instant of such a run is also its end
+        cuts[..., 1:][is_instant & (periods[..., 1:] >= last)] = np.inf
     # Items are sorted by start, so those of a period are a slice. So are the failed ones among
     # them, in the list of all failures. Two bisections thus give any count of any period.
-    places = work.start.searchsorted(cuts)
-    offset = places.min(initial=len(work))
-    within, slices = work[offset : places.max(initial=0)], places - offset
-    unfinished = within.is_open.nonzero()[0]  # these are few, but have most of the states
-    states = set(within.state[unfinished].tolist())
+    state, duration, has_latency, slices = _end_to_end(streams, cuts)
+    unfinished = (state >= State.LATE_OK.value).nonzero()[0]  # few, but with most of the states
+    left = state[unfinished]
 
-    def left_in(*wanted: State) -> Numbers:
-        if states.isdisjoint(wanted):
-            return unfinished[:0]
-        return np.asarray(unfinished[within[unfinished].is_in(*wanted)])
+    def left_in(*states: State) -> Numbers:
+        return unfinished[_members(states)[left]] if len(left) else unfinished
 
     def counted(chosen: Numbers) -> Numbers:
-        if not len(chosen):
-            return np.zeros(len(slices))
-        return lengths_of(chosen.searchsorted(slices))
+        return lengths_of(chosen.searchsorted(slices)) if len(chosen) else np.zeros(len(slices))
 
     def durations(chosen: Numbers) -> Durations:
         if not len(chosen):
             return Durations([()] * len(slices))
-        values, bounds = within.duration[chosen], chosen.searchsorted(slices).tolist()
+        values, bounds = duration[chosen], chosen.searchsorted(slices).tolist()
         return Durations([(Batch(values[a:b]),) if b > a else () for a, b in bounds])
 
-    finished, completed, in_flight = _ends_of(work, horizon, cuts)
-    failed = counted(within.is_failed.nonzero()[0])
+    finished, completed, in_flight = _ends_of(parts, cuts).reshape(3, -1)
+    failed = counted((state == State.FAILED.value).nonzero()[0])
     failed += counted(left_in(State.LATE_FAILED, State.STUCK))
+    failed.reshape(len(parts), -1)[[not work.has_outcomes for work in streams]] = np.nan
     cut_off = left_in(State.IN_FLIGHT)
     return Tally(
-        count=lengths_of(places) - counted(cut_off),
-        failed=failed if work.has_outcomes else np.full_like(failed, np.nan),
+        count=lengths_of(slices) - counted(cut_off),
+        failed=failed,
         stuck=counted(left_in(State.STUCK)),
-        latencies=durations(within.has_latency.nonzero()[0]),
+        latencies=durations(has_latency.nonzero()[0]),
         unknown=durations(left_in(State.OVERDUE, State.DRAINING)),
         cut_off=durations(cut_off),
         finished=finished,
         completed=completed,
         in_flight=in_flight,
-        seconds=lengths_of(periods.clip(*horizon)),
+        seconds=lengths_of(periods.clip(first, last)).ravel(),
     )
 
 
-def _ends_of(work: Items, horizon: Period, cuts: Numbers) -> Numbers:
-    """Return how many items finished and succeeded in each period, and were in flight after it."""
-    if work.lacks_earlier:
-        return np.full((3, len(cuts)), np.nan)
-    # An excerpt of a run also has work that ended after its horizon, in none of its periods.
-    slack = max(ROUNDING, 4 * math.ulp(horizon[1]))
-    inside = np.fmin(cuts, horizon[1] - slack if work.run_goes_on else horizon[1] + slack)
-    ended = work.sorted_ends.searchsorted(inside)
-    finished = lengths_of(ended)
-    completed = finished - lengths_of(work.sorted_failures.searchsorted(inside))
-    in_flight = work.start.searchsorted(cuts[:, 1]) - ended[:, 1]
-    counts = np.array([finished, completed, in_flight])
-    if not work.shows_unfinished:
-        counts[2, cuts[:, 1] == np.inf] = np.nan
-    return counts if work.earlier is None else counts + _ends_of(work.earlier, horizon, inside)
-
-
 def lengths_of(bounds: Numbers) -> Numbers:
-    """Return the distance from the start to the end in each row, or 0 if the end comes first."""
-    return np.asarray(np.maximum(bounds[:, 1] - bounds[:, 0], 0.0))
+    """Return the distance from each start to its end, or 0 if the end comes first."""
+    return np.asarray(np.maximum(bounds[..., 1] - bounds[..., 0], 0.0))
+
+
+def _end_to_end(streams: Sequence[Items], cuts: Numbers) -> list[Numbers]:
+    """Return three columns with the needed items of all streams, and the slice of each period."""
+    pieces, size = [], 0
+    for work, own in zip(streams, cuts, strict=True):
+        places = work.start.searchsorted(own)
+        bounds = places.ravel().tolist()
+        needed = slice(min(bounds, default=0), max(bounds, default=0))
+        columns = work.state[needed], work.duration[needed], work.has_latency[needed]
+        pieces.append((*columns, places + (size - needed.start)))
+        size += needed.stop - needed.start
+    return [np.concatenate(column) for column in zip(*pieces, strict=True)]
+
+
+@cache
+def _members(states: tuple[State, ...]) -> Numbers:
+    """Return for each `State` whether it is one of some."""
+    return np.array([state in states for state in State])
+
+
+def _ends_of(parts: Sequence[Part], cuts: Numbers) -> Numbers:
+    """Return how many items finished and succeeded in each period, and were in flight after it."""
+    inside, places = np.empty_like(cuts), np.empty((3, *cuts.shape))
+    for at, (work, (_, last), _) in enumerate(parts):
+        # An excerpt of a run also has work that ended after its horizon, in none of its periods.
+        slack = max(ROUNDING, 4 * math.ulp(last))
+        own = np.fmin(cuts[at], last - slack if work.run_goes_on else last + slack, out=inside[at])
+        ends, failures = work.sorted_ends.searchsorted(own), work.sorted_failures.searchsorted(own)
+        places[:, at] = ends, failures, work.start.searchsorted(cuts[at])
+    finished, failed = lengths_of(places[:2])
+    counts = np.array([finished, finished - failed, places[2, ..., 1] - places[0, ..., 1]])
+    for at, part in enumerate(parts):
+        if part.work.lacks_earlier:
+            counts[:, at] = np.nan
+        if not part.work.shows_unfinished:
+            counts[2, at, cuts[at, :, 1] == np.inf] = np.nan
+        if part.work.earlier is not None:
+            counts[:, at] += _ends_of([part._replace(work=part.work.earlier)], inside[[at]])[:, 0]
+    return counts
