@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from itertools import islice
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 import numpy as np
@@ -23,6 +22,9 @@ FEWEST_PAIRS: Final = 10
 
 _IMPRECISE: Final = 1e-5
 """The share of all squares below which a difference of sums has lost too many digits."""
+
+_VALUES_AT_ONCE: Final = 2**16
+"""Smaller blocks of pairs cost more in overhead, and larger ones miss the processor's cache."""
 
 
 class Lagged(NamedTuple):
@@ -54,49 +56,52 @@ def best_lags(values: Numbers, steps: int, firsts: int | None = None) -> Lagged:
         steps: The largest lag to try, in columns.
         firsts: If given, only the pairs with one of so many first rows are compared.
     """
-    by_first = islice(_with_later_series(values, steps), firsts)
-    lags, *figures = (np.concatenate(column) for column in zip(*by_first, strict=True))
-    first, second = (rows[: len(lags)] for rows in np.triu_indices(len(values), 1))
+    first, second = np.triu_indices(len(values), 1)
+    count = len(first) if firsts is None else first.searchsorted(firsts)
+    first, second = first[:count], second[:count]
+    blocks = _in_blocks(values, steps, first, second)
+    lags, *figures = (np.concatenate(column) for column in zip(*blocks, strict=True))
     return Lagged(Pairs(first, second, lags), *figures)
 
 
-def _with_later_series(values: Numbers, steps: int) -> Iterator[tuple[Numbers, ...]]:
-    """Yield for each series the figures of `Lagged` for its pairs with each later one."""
-    count, length = values.shape
-    known = np.isfinite(values)
+def _in_blocks(
+    values: Numbers, steps: int, firsts: Numbers, seconds: Numbers
+) -> Iterator[tuple[Numbers, ...]]:
+    """Yield the figures of `Lagged` for one block of pairs after the other."""
+    length, known = values.shape[1], np.isfinite(values)
     centred = np.array([deviations(row) for row in values])
     limits = _IMPRECISE * (centred**2).sum(1, keepdims=True)
     size = _fast_size(length + steps)
     lags = np.arange(-steps, steps + 1)
     spectra = [np.fft.rfft(part, size) for part in (known.astype(float), centred, centred**2)]
 
-    def summed(first: int, of_first: int, of_second: int) -> Numbers:
-        """Return the sums of products of one series with each later one, at every lag."""
-        product = spectra[of_first][first].conj() * spectra[of_second][first + 1 :]
+    def summed(of_first: int, of_second: int) -> Numbers:
+        """Return the sums of products of each pair of the block, at every lag."""
+        product = spectra[of_first][first].conj() * spectra[of_second][second]
         return np.asarray(np.fft.irfft(product, size)[:, lags])
 
-    is_complete = bool(known.all())
-    edges = _edges(centred, lags) if is_complete else None
-    for first in range(count - 1):
+    edges = _edges(centred, lags) if known.all() else None
+    at_once = max(_VALUES_AT_ONCE // size, 1)
+    for begin in range(0, len(firsts), at_once):
+        first, second = firsts[begin : begin + at_once], seconds[begin : begin + at_once]
         if edges is None:
-            pairs = np.rint(summed(first, 0, 0))
-            one, other = summed(first, 1, 0), summed(first, 0, 1)
-            one_squares, other_squares = summed(first, 2, 0), summed(first, 0, 2)
+            pairs = np.rint(summed(0, 0))
+            one, other = summed(1, 0), summed(0, 1)
+            one_squares, other_squares = summed(2, 0), summed(0, 2)
         else:
-            pairs = np.broadcast_to(length - np.abs(lags), (count - first - 1, len(lags)))
+            pairs = np.broadcast_to(length - np.abs(lags), (len(first), len(lags)))
             one, one_squares = (each[first] for each in edges[0])
-            other, other_squares = (each[first + 1 :] for each in edges[1])
+            other, other_squares = (each[second] for each in edges[1])
         few = np.maximum(pairs, 1)
-        both = summed(first, 1, 1) - one * other / few
+        both = summed(1, 1) - one * other / few
         spreads = [one_squares - one**2 / few, other_squares - other**2 / few]
-        is_enough = (pairs >= FEWEST_PAIRS) & (limits[first] * limits[first + 1 :] > 0)
-        is_known = is_enough & (spreads[0] > limits[first]) & (spreads[1] > limits[first + 1 :])
+        is_enough = (pairs >= FEWEST_PAIRS) & (limits[first] * limits[second] > 0)
+        is_known = is_enough & (spreads[0] > limits[first]) & (spreads[1] > limits[second])
         scale = np.sqrt(np.where(is_known, spreads[0] * spreads[1], 1.0))
         strength = np.where(is_known, np.clip(both / scale, -1, 1), np.nan)
         # At these lags, a huge value has no partner, but has taken the digits of the sums.
         rows, at = np.nonzero(is_enough & ~is_known)
-        imprecise = Pairs(np.full(len(rows), first), first + 1 + rows, lags[at])
-        for block, now, later in imprecise.aligned(values):
+        for block, now, later in Pairs(first[rows], second[rows], lags[at]).aligned(values):
             strength[rows[block], at[block]] = pearson(now, later)
         order = np.argsort(np.abs(lags), kind="stable")
         sizes = np.nan_to_num(np.abs(strength[:, order]), nan=-1.0)

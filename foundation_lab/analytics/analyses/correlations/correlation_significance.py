@@ -67,7 +67,8 @@ class Pairs(NamedTuple):
         size = max(_VALUES_AT_ONCE // length, 1)
 
         def blocks(indices: Numbers) -> Iterator[tuple[Numbers, Numbers, Numbers, Numbers]]:
-            for block in np.split(indices, range(size, len(indices), size)):
+            for begin in range(0, len(indices), size):
+                block = indices[begin : begin + size]
                 now = values[self.first[block]]
                 later = at_each_lag[self.second[block], reach + self.lag[block]]
                 yield block, now, later, np.isfinite(now) & np.isfinite(later)
@@ -102,7 +103,9 @@ def p_values(
     if is_skewed.any():
         skewed = Pairs(*(each[is_skewed] for each in pairs))
         views = [np.array([view(row) for row in values]) for view in (ranked, _innovations)]
-        lowest = np.min([_permuted(view, skewed, tried) for view in views], axis=0)
+        lowest = np.ones(len(skewed.lag))
+        for view in views:
+            lowest = _permuted(view, skewed, tried, lowest)
         # Among many lags, neither test gets its own best one, which makes up for using two.
         chances[is_skewed] = lowest * (len(views) if tried == len(correlations) else 1)
     return np.asarray(np.minimum(tried * chances, 1))
@@ -157,23 +160,23 @@ def _effective_shares(values: Numbers, pairs: Pairs) -> Numbers:
     return np.asarray(1 / inflations[pairs.first, pairs.second])
 
 
-def _permuted(values: Numbers, pairs: Pairs, tried: int) -> Numbers:
-    """Return the p-values of correlations of normal values that are as unlikely as these."""
-    shares = _effective_shares(values, pairs)
-    chances = np.ones(len(shares))
+def _permuted(values: Numbers, pairs: Pairs, tried: int, known: Numbers) -> Numbers:
+    """Return the p-values of equally unlikely normal correlations, where below the `known` ones."""
+    shares, chances = _effective_shares(values, pairs), known.copy()
     for block, now, later in pairs.aligned(values):
         first, second, count = without_mean(now), without_mean(later), now.shape[1]
         scale = np.vecdot(first, first) * np.vecdot(second, second)
         squared = np.minimum(np.vecdot(first, second) ** 2 / np.where(scale > 0, scale, 1.0), 1.0)
         sizes = count * shares[block]
-        matters = tried * _student(squared, sizes) < 1  # the permutations can only raise it
+        least = _student(squared, sizes)  # the permutations can only raise it
+        matters = (tried * least < 1) & (least < known[block])
         if matters.any():
             # Convert the permutation result to the r² that would be equally surprising in normal
             # data. The t-test can then allow for autocorrelation, which shuffling ignores.
             as_normal = evidence_by_row(first[matters], second[matters]) / count
             weaker = np.minimum(as_normal, squared[matters])
             chances[block[matters]] = _student(weaker, sizes[matters])
-    return chances
+    return np.asarray(np.minimum(chances, known))
 
 
 def _student(squared: Numbers, pairs: Numbers) -> Numbers:
