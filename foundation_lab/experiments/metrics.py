@@ -288,9 +288,17 @@ class Metric(NamedTuple):
         low, high = (float(end(each for each in ends if each is not None)) for end in (min, max))
         return Interval(None if isinstance(pooled, OpenFigure) else pooled, low, high)
 
-    def difference(self, runs: Sequence[tuple[Outcome, Outcome]], confidence: float) -> Interval:
-        """Return its change from the first to the second run of pairs with the same seed."""
-        runs = [pair for pair in runs if all(self.figure(run) is not None for run in pair)]
+    def difference(
+        self,
+        pairs: Sequence[tuple[Outcome, Outcome]],
+        confidence: float,
+        estimates: Sequence[float | None] = (),
+    ) -> Interval:
+        """Return its change from the first to the second run of pairs with the same seed.
+
+        Pass the `estimates` of all first and of all second runs, if they are at hand.
+        """
+        runs = [pair for pair in pairs if all(self.figure(run) is not None for run in pair)]
         figures = [(self.figure(first), self.figure(second)) for first, second in runs]
         if self.kind == "flag":
             return intervals.flag_difference(figures, confidence)
@@ -311,8 +319,9 @@ class Metric(NamedTuple):
         seeds = np.array([firsts, np.add(firsts, changes)], dtype=float)
         before, after = seeds.mean(axis=1).tolist()
         if not has_bounds:
-            sides = zip(*runs, strict=True)
-            before, after = (self.estimate(side).estimate or 0.0 for side in sides)
+            if not estimates or len(runs) < len(pairs):
+                estimates = [self.estimate(side).estimate for side in zip(*runs, strict=True)]
+            before, after = (each or 0.0 for each in estimates)
             after = before + self.change(before, after)
         return latency_difference(seeds, before, after, confidence)
 

@@ -1004,7 +1004,11 @@ class Results(Result):
         values = [each for each in map(metric.figure, outcomes) if each is not None]
         estimate = metric.estimate(outcomes, confidence)
         pairs = [] if runs is base else base.paired_with(runs)
-        difference = metric.difference(pairs, confidence)
+        estimates = []
+        if pairs and len(pairs) == len(outcomes) == len(base.finished):
+            usual = self._row_of(metric, base, base, confidence)["estimate"]
+            estimates = [usual, estimate.estimate]
+        difference = metric.difference(pairs, confidence, estimates)
         if runs.are_all_the_same and base.are_all_the_same:
             difference = difference._replace(p_value=None)
         met, share_met = None, Interval()
