@@ -46,7 +46,7 @@ from foundation_lab.recording.storage.parts import FolderPart, MemoryPart, parts
 from foundation_lab.recording.time_arguments import reads_times, seconds_for
 from foundation_lab.recording.time_units import marked_as_seconds
 from foundation_lab.recording.traces.attributes import with_attributes
-from foundation_lab.recording.traces.failures import with_root_errors
+from foundation_lab.recording.traces.failures import with_root_errors, with_roots_of_requests
 from foundation_lab.recording.work.declared.open_spans import open_requests_or_spans
 from foundation_lab.recording.work.elsewhere import warn_if_work_is_elsewhere
 from foundation_lab.recording.work.kinds import REQUESTS, SESSIONS, Work, main_work, stream_named
@@ -428,7 +428,7 @@ class Events:
         requests = self._requests
         if are_sessions(requests):
             return requests
-        return dataframes.with_all_facts_of(requests, with_root_errors(self, requests))
+        return dataframes.with_all_facts_of(requests, with_roots_of_requests(self, requests))
 
     @property
     def sessions(self) -> pl.DataFrame:

@@ -62,6 +62,14 @@ def reach_in(run: Events) -> dict[str, Reach]:
     return reach_of(run, journeys.ended, journeys.unfinished)
 
 
+def skips_in_runs(before: Events, after: Events, setting: str) -> list[Skip]:
+    """Return `skips_between` two runs. The second is traced only if there is a step to skip."""
+    usual = reach_in(before)
+    if not any(client.reached for client in usual.values()):
+        return []
+    return skips_between([usual], [reach_in(after)], setting)
+
+
 def skips_between(
     before: Sequence[Mapping[str, Reach]], after: Sequence[Mapping[str, Reach]], setting: str = ""
 ) -> list[Skip]:

@@ -258,6 +258,19 @@ class Pair:
         self, measure: Measure, starts: np.ndarray, ends: np.ndarray
     ) -> tuple[np.ndarray, np.ndarray]:
         """Return the counts and the levels in each period, with a row for each run."""
+        # A test asks for the same periods several times: for the size, the noise and the mix.
+        latest = self._latest.get(measure)
+        if latest is None or latest[0] is not starts or latest[1] is not ends:
+            latest = self._latest[measure] = starts, ends, *self._summed(measure, starts, ends)
+        return latest[2:]
+
+    @cached_property
+    def _latest(self) -> dict[Measure, tuple[np.ndarray, np.ndarray, np.ndarray, np.ndarray]]:
+        return {}
+
+    def _summed(
+        self, measure: Measure, starts: np.ndarray, ends: np.ndarray
+    ) -> tuple[np.ndarray, np.ndarray]:
         sides = []
         for run, known in zip(self.runs, self._totals, strict=True):
             if measure not in known:

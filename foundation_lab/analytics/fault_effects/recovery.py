@@ -84,10 +84,11 @@ def harmed_measures(pair: Pair, period: Period) -> tuple[Measure, ...]:
     starts = np.full(len(ends), first)
     found = {measure for measure in MEASURES if is_harmed(pair, measure, starts, ends).any()}
     # The mean can miss a delay of the typical work, or of the slowest, which show only late.
-    if any(is_harmed(pair, delay, starts[-1:], ends[-1:]) for delay in DELAYS):
+    further = [(delay, starts[-1:], ends[-1:]) for delay in DELAYS]
+    if period.start < period.last_change:  # the rest of a long run would dilute these outliers
+        further.append(("tail", starts[:1], ends[-2:-1]))
+    if "wait" not in found and any(is_harmed(pair, *each) for each in further):
         found.add("wait")
-    if period.start < period.last_change and is_harmed(pair, "tail", starts[:1], ends[-2:-1]):
-        found.add("wait")  # the rest of a long run would dilute these outliers
     if leaves_overdue_work(pair):
         found.add("unfinished")
     return tuple(measure for measure in _IN_ORDER if measure in found)
@@ -148,9 +149,8 @@ def _end_of_harm(pair: Pair, period: Period, harmed: tuple[Measure, ...]) -> flo
     places = np.arange(len(times))
     lengths = 2 ** np.arange(len(times).bit_length() + 1)
     ends = times[np.minimum(places + lengths[:, None], len(times) - 1)]
-    starts = np.broadcast_to(times, ends.shape)
-    goes_on = np.any(
-        [_is_still_worse(pair, period, each, (starts, ends)) for each in MEASURES], axis=(0, 1)
+    goes_on = np.any(  # `ends` has a row for each length, and all rows share their starts
+        [_is_still_worse(pair, period, each, (times, ends)) for each in MEASURES], axis=(0, 1)
     )
     # Any lasting harm is no longer clear once little enough of the run remains.
     last = np.full(len(times), period.until)

@@ -12,7 +12,7 @@ from foundation_lab.measures.measure import Metrics, measure_stream
 from foundation_lab.measures.metrics import KEY_PERCENTILES, METRICS
 from foundation_lab.recording.texts.redaction import shown_errors
 from foundation_lab.recording.traces.attributes import with_routes
-from foundation_lab.recording.traces.failures import with_root_errors
+from foundation_lab.recording.traces.failures import with_root_errors, with_roots_of_requests
 from foundation_lab.recording.work.kinds import REQUESTS
 from foundation_lab.reporting.findings.wording import Line, listed
 from foundation_lab.units.formatting import duration_text, joined, share_text
@@ -128,9 +128,11 @@ def _errors_of(evidence: Evidence, kind: Kind, failed: pl.DataFrame) -> pl.Serie
     facts = evidence.recording.facts
     if evidence.is_searched or kind != REQUESTS or len(failed) > _MOST_TRACED:
         return shown_errors(failed["error"], facts)
-    if "root_error" not in failed.columns:
-        unknown = {} if "service" in failed.columns else {"service": pl.lit(None, pl.String)}
-        failed = with_root_errors(evidence.recording, failed.with_columns(**unknown))
+    if "service" not in failed.columns:
+        unknown = pl.lit(None, pl.String)
+        failed = with_root_errors(evidence.recording, failed.with_columns(service=unknown))
+    elif "root_error" not in failed.columns:
+        failed = with_roots_of_requests(evidence.recording, failed)
     # An error that the client's own code raised has no service to name.
     service = pl.when(pl.col("root_service").ne_missing(pl.col("service"))).then("root_service")
     error = pl.lit(shown_errors(failed["root_error"].fill_null(failed["error"]), facts))

@@ -1,4 +1,4 @@
-"""Makes garbage collection less frequent during a run."""
+"""Makes garbage collection less frequent during a run or a report."""
 
 from __future__ import annotations
 
