@@ -136,7 +136,7 @@ def test_table_names_the_client_whose_journeys_changed(shop):
 
 def test_table_has_room_for_journeys_that_did_not_change(shop):
     table = sweep(shop(), journeys=True)._card.table
-    assert "journeys p99 latency" in table.headings
+    assert "journeys p99 latency" in table.layout().headings
 
 
 def test_results_without_journeys_name_the_option(shop):
