@@ -125,7 +125,6 @@ class Experiment:
         precise: That of the results; set it within the block.
         expects_failures: Whether failed runs and defects are findings, which need no warning.
         saves_results: Whether `lab.load` can open the folder. Otherwise it only serves to resume.
-        unsaved: The number of runs that `run_unsaved` has made.
         masks: Hides the secrets among the settings.
         results: The finished runs, after the block.
     """
@@ -168,7 +167,7 @@ class Experiment:
         self.with_ranges = True
         self.expects_failures = False
         self.saves_results = True
-        self.unsaved = 0
+        self._unsaved = 0
         self.precise: bool | None = None
         self.masks = Masks(how_to_show)
         self.results = Results(self.name, [])
@@ -297,13 +296,18 @@ class Experiment:
         for task, finished in self._pool.run(tasks):
             early[task] = finished.outcome
             self._done += 1
-            self.unsaved += 1
+            self._unsaved += 1
             self._pass_on(finished.warnings)
             self._changed_variables.update(finished.changed)
             while due and due[0] in early:
                 yield early.pop(due.popleft())
             if self._show is not None:
                 self._show(self._done, self._planned)
+
+    @property
+    def finished_runs(self) -> int:
+        """The number of finished runs, including those of `run_unsaved`."""
+        return sum(len(runs.outcomes) for runs in self._entries) + self._unsaved
 
     def so_far(self) -> Results:
         """Return the results of the finished runs."""
@@ -368,7 +372,7 @@ class Experiment:
         return self.results.interrupted
 
     def _warn_of_interrupt(self) -> None:
-        done = count_text(sum(len(runs.outcomes) for runs in self._entries), "run")
+        done = count_text(self.finished_runs, "run")
         message = f"Ctrl-C interrupted {self.name} after {done}, so the results are incomplete."
         # The results say so too, so a test that interrupts a sweep on purpose is still right.
         warn_without_failing(_Notice(printable(message)), RunInterrupted)

@@ -91,12 +91,6 @@ class Session:
         self.call = replace(self.call, declared=criteria.declared, has_rules=bool(sample.rules))
         return runner
 
-    @property
-    def runs(self) -> int:
-        """The number of runs that the search has needed."""
-        saved = sum(len(runs.outcomes) for runs in self.experiment.results.runs)
-        return saved + self.experiment.unsaved
-
     def described(self) -> list[str]:
         """Return clauses on the model, its setting, and its limits as the user wrote them."""
         texts = []

@@ -282,11 +282,13 @@ def test_ctrl_c_keeps_what_was_found(found, is_shrinking):
         if done == (found.runs - 1 if is_shrinking else 6):
             raise KeyboardInterrupt
 
-    with pytest.warns(RunInterrupted):
+    with pytest.warns(RunInterrupted) as warned:
         some = searched(till, 20, overrides=BUG if is_shrinking else {}, progress=ctrl_c)
     assert (bool(some), some.interrupted) == (False, True)
     assert some.headline.startswith("Partial result")
+    assert f"after {some.runs} runs" in str(warned.pop(RunInterrupted).message)
     if is_shrinking:
+        assert some.cautions[0].startswith("Shrinking did not finish")
         assert not some.frame["minimal"].item()
         assert breaks(till, some.frame["seed"].item(), some.schedule(0))
     else:

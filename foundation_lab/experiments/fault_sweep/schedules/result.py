@@ -212,6 +212,9 @@ def cautions_on(search: ScheduleSearch, rows: Sequence[Row]) -> Iterator[str]:
             f"the schedules that broke {first_few(names, 3)} did not do so again",
             "make the model depend only on its seed",
         )
+    repeatable = [row for row in rows if row.hit.rule not in search.unrepeatable]
+    if names := [code(row.name) for row in repeatable if not row.hit.is_minimal]:
+        yield f"shrinking did not finish, so fewer faults may break {first_few(names, 3)}"
     if names := [name for name, events in search.tested.items() if events == 0]:
         yield f"{names[0]} was never tested, because no run had its events"
     if search.tried and not (search.tested or search.limits or rows):
