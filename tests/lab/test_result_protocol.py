@@ -10,6 +10,7 @@ from foundation_lab import lab
 from foundation_lab.alerting import AlertRule
 from foundation_lab.documents.result import Result
 from tests.experiments.explain.models import charged_twice
+from tests.experiments.fault_sweep.models import till
 from tests.lab.inputs import QUIET, depot_run, depot_sweep
 
 SHORT = {"until": 3, **QUIET}
@@ -23,7 +24,9 @@ RESULTS = {
     "Best": lambda: depot_sweep().best("p99"),
     "Verdicts": lambda: lab.gate("first_run", seeds=2, at_most={"p99": 2}, **SHORT),
     "FaultSweep": lambda: lab.fault_sweep("first_run", seeds=1, durations=[1], **SHORT),
-    "FaultSchedules": lambda: lab.fault_sweep("first_run", schedules=2, **SHORT),
+    "FaultSchedules": lambda: lab.fault_sweep(
+        till, until=12, schedules=20, overrides={"bug": True}, workers=0
+    ),
     "Explanation": lambda: lab.explain(charged_twice()),
     "Found": lambda: lab.find(
         "first_run", "services.db.concurrency", [4], "p99", at_most=9, max_runs=40, **SHORT
