@@ -183,7 +183,7 @@ def _of_streams(
     kept = heapq.nlargest(most, subjects, lambda name: (name in selected, len(subjects[name].work)))
     kept = [name for name in subjects if name in kept]
     grid = _grid(source, subjects.values(), max_lag)
-    series = [one for name in kept for one in _metrics(subjects[name], grid)]
+    series = list(_metrics([subjects[name] for name in kept], grid))
     columns = [_offered(one, grid) for one in source.offered]
     if isinstance(data, Events):
         series += series_of_services(data, grid, most).series
@@ -262,16 +262,17 @@ def _grid(source: Source, subjects: Iterable[Subject], max_lag: float) -> Grid:
     return Grid.over(first, last, length)
 
 
-def _metrics(subject: Subject, grid: Grid) -> Iterator[Measured]:
-    period = grid.edges[0], grid.edges[-1]
-    name, study = subject.label.name, Study.of({"": as_searched(subject.work)}, period)
-    metrics = "count", "error_rate", *LATENCIES
-    windows = measure(study, periods=windows_between(grid.edges), metrics=metrics)
-    counts = windows["count"]
-    yield Measured(name, RATE, STREAM, PER_SECOND, *grid.rates(subject.work.start))
-    yield Measured(name, "error_rate", STREAM, SHARE, windows["error_rate"], counts)
-    for metric in LATENCIES:
-        yield Measured(name, metric, STREAM, subject.label.unit, windows[metric], counts)
+def _metrics(subjects: Sequence[Subject], grid: Grid) -> Iterator[Measured]:
+    streams = {place: as_searched(subject.work) for place, subject in enumerate(subjects)}
+    study, metrics = Study.of(streams, (grid.edges[0], grid.edges[-1])), ("error_rate", *LATENCIES)
+    periods = windows_between(grid.edges)
+    windows = measure(study, "stream", periods=periods, metrics=("count", *metrics))
+    for place, subject in enumerate(subjects):
+        name, own = subject.label.name, slice(place * len(periods), (place + 1) * len(periods))
+        yield Measured(name, RATE, STREAM, PER_SECOND, *grid.rates(subject.work.start))
+        for metric in metrics:
+            unit = SHARE if metric == "error_rate" else subject.label.unit
+            yield Measured(name, metric, STREAM, unit, windows[metric][own], windows["count"][own])
 
 
 def _offered(subject: Subject, grid: Grid) -> Series:
