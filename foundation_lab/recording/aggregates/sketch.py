@@ -200,22 +200,6 @@ class Sample(msgspec.Struct, frozen=True, omit_defaults=True, dict=True):
         high = float(values.max(initial=-math.inf))
         return cls.of_sketch(Sketch.of(values), low, high)
 
-    @classmethod
-    def of_each(cls, arrays: Sequence[Floats]) -> list[Self]:
-        """Return the sample of each of many short arrays, in one pass."""
-        values = np.concatenate([np.empty(0), *arrays])
-        series = np.arange(len(arrays)).repeat([len(each) for each in arrays])
-        keys, counts = np.unique((series << _WIDTH) + places_of(values), return_counts=True)
-        places = (keys + _MIDDLE) % 2**_WIDTH - _MIDDLE
-        bounds = keys.searchsorted((np.arange(len(arrays) + 1) << _WIDTH) - _MIDDLE).tolist()
-        lows, highs = np.full(len(arrays), math.inf), np.full(len(arrays), -math.inf)
-        np.minimum.at(lows, series, values)
-        np.maximum.at(highs, series, values)
-        return [
-            cls.of_sketch(Sketch(*_collapsed(places[first:last], counts[first:last])), low, high)
-            for (first, last), low, high in zip(pairwise(bounds), lows, highs, strict=True)
-        ]
-
     def batch(self, mean: float = math.nan) -> Batch:
         """Return the values as `measure` takes them, given their exact mean."""
         return Batch(*self._buckets, mean)
@@ -240,3 +224,29 @@ class Sample(msgspec.Struct, frozen=True, omit_defaults=True, dict=True):
             low=float(low),
             high=float(high),
         )
+
+
+class Samples:
+    """The `Sample` of each of many short arrays, sketched in one pass and kept in a few arrays."""
+
+    def __init__(self, arrays: Sequence[Floats]) -> None:
+        values = np.concatenate([np.empty(0), *arrays])
+        series = np.arange(len(arrays)).repeat([len(each) for each in arrays])
+        keys, self._counts = np.unique((series << _WIDTH) + places_of(values), return_counts=True)
+        self._places = (keys + _MIDDLE) % 2**_WIDTH - _MIDDLE
+        self._bounds = keys.searchsorted((np.arange(len(arrays) + 1) << _WIDTH) - _MIDDLE)
+        self._lows, self._highs = np.full(len(arrays), math.inf), np.full(len(arrays), -math.inf)
+        np.minimum.at(self._lows, series, values)
+        np.maximum.at(self._highs, series, values)
+
+    def __getitem__(self, chosen: slice) -> list[Sample]:
+        return self._every[chosen]
+
+    @cached_property
+    def _every(self) -> list[Sample]:
+        spans = zip(pairwise(self._bounds.tolist()), self._lows, self._highs, strict=True)
+        return [self._sample(slice(*bounds), low, high) for bounds, low, high in spans]
+
+    def _sample(self, own: slice, low: float, high: float) -> Sample:
+        buckets = _collapsed(self._places[own], self._counts[own].copy())
+        return Sample.of_sketch(Sketch(*buckets), low, high)
