@@ -17,6 +17,7 @@ from foundation_lab.recording.work import kinds
 from foundation_lab.recording.work.journeys.members import (
     BACKGROUND,
     Reach,
+    may_have_steps,
     reach_of,
     reach_of_processes,
 )
@@ -63,11 +64,10 @@ def reach_in(run: Events) -> dict[str, Reach]:
 
 
 def skips_in_runs(before: Events, after: Events, setting: str) -> list[Skip]:
-    """Return `skips_between` two runs. The second is traced only if there is a step to skip."""
-    usual = reach_in(before)
-    if not any(client.reached for client in usual.values()):
+    """Return `skips_between` two runs. They are traced only if the first may have a step."""
+    if not kinds.obstacle_to_derived_work(before) and not may_have_steps(before):
         return []
-    return skips_between([usual], [reach_in(after)], setting)
+    return skips_between([reach_in(before)], [reach_in(after)], setting)
 
 
 def skips_between(

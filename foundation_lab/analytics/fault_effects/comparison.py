@@ -326,8 +326,12 @@ class Pair:
     @cached_property
     def _partners(self) -> tuple[np.ndarray, np.ndarray]:
         """The places, in each run, of the items that began at the same times in both."""
-        _, own, other = np.intersect1d(self.before.start, self.after.start, return_indices=True)
-        return own, other
+        before, after = self.before.start, self.after.start
+        # Both are sorted. Of several items with the same start, only the first has a partner.
+        own = np.flatnonzero(np.diff(before, prepend=np.nan) != 0)
+        other = after.searchsorted(before[own])
+        is_shared = np.append(after, np.nan)[other] == before[own]
+        return own[is_shared], other[is_shared]
 
     @cached_property
     def survivors(self) -> Pair:

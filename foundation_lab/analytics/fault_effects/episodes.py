@@ -398,7 +398,7 @@ def _until_recovery(pair: Pair, period: Period, recovery: Recovery) -> tuple[Ite
     """Return the work of both runs that began before a recovery."""
     # A fault without a length, which did no harm, is judged by all that follows it.
     last = math.inf if recovery.time in {None, period.start} else recovery.time
-    return pair.before[pair.before.start < last], pair.after[pair.after.start < last]
+    return pair.before.begun_in(-math.inf, last), pair.after.begun_in(-math.inf, last)
 
 
 def _recovery_of_the_rest(pair: Pair, period: Period, harmed: tuple[Measure, ...]) -> float | None:

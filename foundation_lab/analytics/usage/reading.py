@@ -112,7 +112,10 @@ class Usage:
     @cached_property
     def figures_by_role(self) -> Figures:
         """The figures of each resource of `by_role`."""
-        return figures_of(self.by_role.history, self.first, self.last)
+        compute = partial(figures_of, self.by_role.history, self.first, self.last)
+        if self.recording is None:
+            return compute()
+        return remembered(self.recording, (figures_of, self.first, self.last), compute)
 
     def in_windows_by_role(self, edges: Array, chosen: Array) -> Figures:
         """Return `in_windows` for some resources, with the items of a queue as those that wait.

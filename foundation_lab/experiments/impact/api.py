@@ -146,7 +146,11 @@ def _measured(run: Recording, work: str | None = None) -> Impact:
         )
 
     episodes = tuple(measured.jointly(without_any))
-    effects = tuple(_effect(measured, each, episodes) for each in counterfactuals)
+    if counterfactuals[0] is without_any and len(episodes) == 1:  # the only fault adds all harm
+        added = list(episodes)
+    else:
+        added = [measured.added(each) for each in counterfactuals]
+    effects = tuple(Effect(each, _recovery_from(each.episode, episodes)) for each in added)
     caution = ""
     if edits := max((each.edits for each in (*counterfactuals, without_any)), key=len):
         caution = (
@@ -172,14 +176,6 @@ def _recording_of(given: Any) -> Recording:
             f"impact() expects a recording, got {type(run).__name__}. Use lab.impact(lab.run(...))."
         )
     return run
-
-
-def _effect(
-    measured: FaultEffects, counterfactual: Counterfactual, episodes: tuple[Finding, ...]
-) -> Effect:
-    """Return what the fault that a counterfactual left out added to the others."""
-    added = measured.added(counterfactual)
-    return Effect(added, _recovery_from(added.episode, episodes))
 
 
 def _recovery_from(fault: Episode, episodes: tuple[Finding, ...]) -> float | None:

@@ -235,12 +235,14 @@ def _operations(recording: Events, sequences: pl.Series) -> pl.Series:
 
     Gates do not count, because only the requests that they delay or refuse have a call there.
     """
-    calls = compact_calls(recording)["sequence", "start", "kind", "correlation_id"]
     named = operations_of(recording)
-    own = _rows_at(calls, sequences)
     operations = _rows_at(named, sequences)["operation"]
+    if named.is_empty():
+        return operations
+    calls = compact_calls(recording)["sequence", "start", "kind", "correlation_id"]
+    own = _rows_at(calls, sequences)
     is_unnamed = own["kind"].cast(pl.String).eq_missing("client") & operations.is_null()
-    if named.is_empty() or not is_unnamed.any():
+    if not is_unnamed.any():
         return operations
     in_order = (
         _rows_at(calls, named["sequence"])

@@ -212,10 +212,11 @@ def _waterfall(recording: Recording, example: Example) -> _Waterfall:
 
     calls: list[tuple[int, tuple[int | str, ...]]] = []
     for leg, depth, rank in rows_of(trace, _MOST_CALLS):
-        bars = [position(leg.start), max(position(leg.end) - position(leg.start), 0)]
+        bars = [left := position(leg.start), max(position(leg.end) - left, 0)]
         for start, end in leg.critical:
-            if (width := position(end) - position(start)) > _THINNEST_STEP:
-                bars += [position(start), width]
+            left = position(start)
+            if (width := position(end) - left) > _THINNEST_STEP:
+                bars += [left, width]
         flags = leg.has_failed, rank < _MAIN_CALLS
         calls.append((rank, (depth, leg.name, leg.service, axis.result(leg), *flags, *bars)))
 
@@ -255,12 +256,13 @@ class _Texts:
         ]
 
     def _row(self, values: Iterable[int | str]) -> str:
-        return "".join(_letters(self._number(value)) for value in values)
-
-    def _number(self, value: int | str) -> int:
-        if isinstance(value, str):
-            return self.numbers.setdefault(value, len(self.numbers))
-        return int(value)
+        letters = ""
+        for value in values:
+            if isinstance(value, str):
+                letters += _letters(self.numbers.setdefault(value, len(self.numbers)))
+            else:
+                letters += _letters(int(value))
+        return letters
 
 
 @lru_cache(maxsize=4 * _WHOLE)

@@ -14,6 +14,7 @@ import polars as pl
 from foundation_lab.recording.call_roles import call_parts, has_role
 from foundation_lab.recording.calls import calls_of, compact_calls
 from foundation_lab.recording.excerpt import of_events, sequences_in_whole
+from foundation_lab.recording.parents import causes_of, nearest_causes
 from foundation_lab.recording.storage.columnwise import empty
 from foundation_lab.recording.traces.trees import NO_ROW, Trees, find_parents
 from foundation_lab.recording.work.journeys import parts
@@ -38,6 +39,17 @@ def background_calls(recording: Events, awaited: pl.DataFrame) -> pl.DataFrame:
     calls = calls_in(recording, origins)
     found = calls.filter(_is_detached(recording, calls, find_parents(calls)))
     return found.with_columns(name="service", opened="sequence").select(*parts.SCHEMA)
+
+
+def may_have_background_calls(recording: Events) -> bool:
+    """Return False if no call outlives its caller, without building the calls.
+
+    That takes a second process, so the chain of causes must branch after some event of a call.
+    """
+    causes = causes_of(recording)
+    branches = np.flatnonzero(np.bincount(causes[causes != NO_ROW]) > 1)
+    nearest = nearest_causes(recording, pl.Series(sequences(recording, *call_parts(recording))))
+    return bool((nearest[branches] != NO_ROW).any())
 
 
 def served_calls(recording: Events) -> pl.DataFrame:

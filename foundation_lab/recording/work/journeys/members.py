@@ -10,7 +10,10 @@ import polars as pl
 from foundation_lab.recording.entities import processes
 from foundation_lab.recording.entities.tables import requests_of
 from foundation_lab.recording.work.journeys import parts
-from foundation_lab.recording.work.journeys.background import served_calls
+from foundation_lab.recording.work.journeys.background import (
+    may_have_background_calls,
+    served_calls,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -49,6 +52,12 @@ def reach_of(recording: Events, ended: pl.DataFrame, unfinished: pl.DataFrame) -
         own = found[client]
         found[client] = own._replace(calls=own.calls + Counter({name: count}), hits=own.hits + hits)
     return found
+
+
+def may_have_steps(recording: Events) -> bool:
+    """Return False if `reach_of` would find no step, in a fraction of its time."""
+    has_stated_steps = any(len(read(recording)) for read in _STEPS.values())
+    return has_stated_steps or may_have_background_calls(recording)
 
 
 def reach_of_processes(recording: Events) -> dict[str, Reach]:
