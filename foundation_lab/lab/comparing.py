@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+from foundation_lab._interface.garbage import RareCollections
 from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.analytics.arguments import require_confidence
 from foundation_lab.analytics.changes.comparison import MEASURES, changes_among, require_measures
@@ -142,7 +143,8 @@ def compare(
             "with several settings. To get a single run from a sweep, use results.recording(0)."
         )
     else:
-        found = changes_among(runs, by, wanted, confidence)
+        with RareCollections():
+            found = changes_among(runs, by, wanted, confidence)
     return found._of(runs)
 
 

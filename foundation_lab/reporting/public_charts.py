@@ -5,6 +5,7 @@ from functools import wraps
 from inspect import signature
 from typing import ParamSpec
 
+from foundation_lab._interface.garbage import RareCollections
 from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.charts.drawing.chart import Chart
 from foundation_lab.charts.plotly.figure import Figure, figure_of
@@ -21,7 +22,8 @@ def as_figure(
 
     @wraps(draw)
     def figure(*arguments: Arguments.args, **options: Arguments.kwargs) -> Figure:
-        return figure_of(explaining(*arguments, **options))
+        with RareCollections():
+            return figure_of(explaining(*arguments, **options))
 
     figure.__module__ = "foundation_lab.reporting.charts"  # where pickle looks for it
     figure.__signature__ = signature(draw).replace(return_annotation="go.Figure")  # type: ignore[attr-defined]

@@ -18,9 +18,9 @@ from contextlib import suppress
 from queue import Empty, SimpleQueue
 from typing import TYPE_CHECKING, Any, Final, TypeVar, cast
 
+from foundation_lab._interface.garbage import GC_THRESHOLD
 from foundation_lab.experiments.reuse.inputs import WORKER_DEFAULTS
 from foundation_lab.experiments.running.import_path import ImportPath
-from foundation_lab.simulation.kernel.garbage import GC_THRESHOLD
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -14,7 +14,6 @@ from foundation_lab.reporting.findings.evidence import Evidence
 from foundation_lab.reporting.run_report import source
 from foundation_lab.reporting.run_report.request import Medium, Request
 from foundation_lab.reporting.run_report.sections import blocks_of
-from foundation_lab.simulation.kernel.garbage import RareCollections
 from foundation_lab.telemetry.events.request import Finished
 
 if TYPE_CHECKING:
@@ -47,8 +46,7 @@ def recording_cell(run: Recording) -> str:
     request = Request(evidence, Medium.CELL)
     try:
         if len(run) <= _most_events(evidence):
-            with RareCollections():
-                return html.for_notebook(blocks_of(request))
+            return html.for_notebook(blocks_of(request))
         content = without_repeats(_without_analysis(run), set())
     except Exception as error:  # noqa: BLE001  (a damaged recording must still show its name)
         content = [Paragraph([f"no summary: {type(error).__name__}: {error}"], Role.FOOTER)]

@@ -3,7 +3,7 @@ import gc
 import pytest
 
 from foundation_lab import Simulation
-from foundation_lab.simulation.kernel.garbage import GC_THRESHOLD
+from foundation_lab._interface.garbage import GC_THRESHOLD
 
 
 @pytest.fixture(autouse=True)

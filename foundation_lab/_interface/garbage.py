@@ -1,4 +1,4 @@
-"""Makes garbage collection less frequent during a run or a report."""
+"""Makes garbage collection less frequent during imports, runs and reports."""
 
 from __future__ import annotations
 
