@@ -146,6 +146,18 @@ def test_factors_are_not_multiplied(fault):
         assert (frame["start"][1:] >= frame["end"][:-1]).all()
 
 
+def test_slowdowns_of_different_targets_overlap():
+    runs = []
+
+    def watched(seed=1):
+        runs.append(sim := kiosk(seed))
+        return sim
+
+    searched(watched, 8, faults=[fl.SlowDown(factor=2)], durations=[3])
+    schedules = [sim.recording.faults.sort("start") for sim in runs[1:]]
+    assert any((frame["start"][1:] < frame["end"][:-1]).any() for frame in schedules)
+
+
 def test_agents_get_splits_and_faults_of_links():
     runs = []
 
@@ -234,6 +246,17 @@ def test_lost_work_is_no_rule():
     found = searched(shop, 6, faults=[fl.Crash(service="mail", duration=2)])
     assert found
     assert "no monitors and no limits" in found.cautions[0]
+
+
+def test_rule_without_events_is_a_caution():
+    def idle(seed=1):
+        sim = kiosk(seed)
+        testing.monitor(sim, ONCE).attach()
+        return sim
+
+    (caution,) = searched(idle, 2).cautions
+    assert ONCE.name in caution
+    assert "was never tested" in caution
 
 
 def test_scenario_is_searched():
