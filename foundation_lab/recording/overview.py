@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 
 from foundation_lab.errors import DoubtfulUserWarning
 from foundation_lab.prose import plain
+from foundation_lab.recording.schema import Facts
 from foundation_lab.recording.texts.secrets import without_secrets
 from foundation_lab.telemetry.events.simpy import known_unit
 from foundation_lab.units.clock import Clock
@@ -17,7 +18,13 @@ from foundation_lab.units.model_time import from_seconds
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
 
-    from foundation_lab.recording.schema import Facts
+
+def name_of(facts: Facts) -> str:
+    """Return the name of a run for titles; that of its model function if it was given none."""
+    function = facts.function
+    if function is not None and facts.name == Facts().name and function.name.isidentifier():
+        return function.name
+    return facts.name
 
 
 def line(kind: str, facts: Facts, counts: Mapping[str, int]) -> str:

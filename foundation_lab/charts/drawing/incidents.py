@@ -115,7 +115,7 @@ def alerts_of(timeline: Timeline) -> tuple[list[Alert], list[str]]:
 
 def label_of(faults: Sequence[Fault]) -> str:
     """Return one line on some faults, in which each kind is named once."""
-    pairs = ((fault.kind, shortened(fault.service, LONGEST_ROW_NAME)) for fault in faults)
+    pairs = ((fault.kind, shortened(fault.service)) for fault in faults)
     return shortened(plain(name_faults(pairs)), LONGEST_TITLE)
 
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import re
 from collections import defaultdict
-from itertools import takewhile
+from itertools import groupby, takewhile
 from typing import TYPE_CHECKING, Final
 
 from foundation_lab.charts.drawing.texts import LONGEST_NAME, start_of
@@ -22,7 +22,11 @@ _LONGEST_ENDING: Final = 24
 _SHORTEST_START: Final = 8
 """The characters of a row's name that even a narrow screen shows."""
 
+_VISIBLE_END: Final = 18
+"""The characters of a row's name that a narrow screen shows after its start has given way."""
+
 _LAST_WORD: Final = re.compile(r"[^\W_]{1,6}$")
+_NEXT_WORD: Final = re.compile(r"[\W_]*[^\W_]{0,8}")
 
 
 def labels_of(names: Iterable[str], longest: int = LONGEST_NAME) -> dict[str, str]:
@@ -59,27 +63,63 @@ def split_at_difference(labels: Sequence[str]) -> list[tuple[str, str]]:
     [('mobile_client_', 'eu'), ('mobile_client_', 'us'), ('batch', '')]
     """
     alike = defaultdict(list)
-    for label in labels:
+    for label in dict.fromkeys(labels):
         alike[label[:_SHORTEST_START]].append(label)
-    shared = {start: _shared_prefix(group) for start, group in alike.items()}
-    parts = []
-    for label in labels:
-        prefix = shared[label[:_SHORTEST_START]]
-        is_distinct = len(set(alike[label[:_SHORTEST_START]])) == 1
-        at = len(label) if is_distinct else len(_LAST_WORD.sub("", prefix))
-        parts.append((label[:at], label[at:]))
-    return parts
+    parts = {label: (label, "") for label in labels}
+    for group in alike.values():
+        if len(group) == 1:
+            continue
+        start = _LAST_WORD.sub("", _shared_prefix(group))
+        ends = [label.removeprefix(start) for label in group]
+        if len({end[:_VISIBLE_END] for end in ends}) < len(ends):  # some differ only further on
+            ends = fitted(ends, _VISIBLE_END)
+        parts |= {label: (start, end) for label, end in zip(group, ends, strict=True)}
+    return [parts[label] for label in labels]
 
 
 def fitted(labels: Sequence[str], longest: int) -> list[str]:
-    """Return labels of at most `longest` characters, whose starts give way before their ends.
+    """Return labels of at most `longest` characters, which keep the words in which they differ.
 
     >>> fitted(["mobile_client_eu", "mobile_client_us", "nightly_batch"], 8)
     ['mobil…eu', 'mobil…us', 'nightly…']
+    >>> fitted(["checkout-eu1-canary", "checkout-eu2-canary", "checkout-eu2-canary-old"], 12)
+    ['checkou…eu1…', 'checkou…eu2…', 'che…eu2…-old']
     """
-    parts = split_at_difference(labels)
-    starts = (start_of(start, max(longest - len(end), 2)) + end for start, end in parts)
-    return [start_of(label, longest) for label in starts]
+    lines = [label.replace("\n", " ") for label in labels]
+    distinct = set(lines)
+    short = {line: _abridged(line, distinct, longest) for line in distinct}
+    return [short[line] for line in lines]
+
+
+def _abridged(label: str, others: Iterable[str], longest: int) -> str:
+    """Return as many characters of a label as fit, taking the most telling ones first.
+
+    Those are the first character in which it differs from each other label, then the words around
+    these characters, and then its start.
+    """
+    if len(label) <= longest:
+        return label
+    forks = sorted({len(_shared_prefix([label, other])) for other in others} - {len(label)})
+    words = [place for fork in forks if fork >= _SHORTEST_START for place in _word_at(label, fork)]
+    kept: set[int] = set()
+    for place in (0, *forks, *words, *range(len(label))):
+        if len(_with_gaps(label, kept | {place})) > longest:
+            break
+        kept.add(place)
+    return _with_gaps(label, kept)
+
+
+def _word_at(label: str, place: int) -> range:
+    """Return the places of the word around a letter, or from a separator to the end of the next."""
+    before = _LAST_WORD.sub("", label[:place]) if label[place].isalnum() else label[:place]
+    after = _NEXT_WORD.sub("", label[place:], count=1)
+    return range(len(before), len(label) - len(after))
+
+
+def _with_gaps(label: str, kept: set[int]) -> str:
+    """Return some characters of a label, with an ellipsis for each run of the others."""
+    runs = groupby(range(len(label)), key=kept.__contains__)
+    return "".join("".join(label[at] for at in run) if is_kept else "…" for is_kept, run in runs)
 
 
 def row_labels(names: Sequence[str], longest: int = LONGEST_NAME) -> list[str]:

@@ -12,6 +12,9 @@ from foundation_lab.units.formatting import duration_text, first_few, moment_tex
 LONGEST_NAME: Final = 40
 """The number of characters of a name at which a line of the legend still has room for three."""
 
+LONGEST_LONE_NAME: Final = 64
+"""The characters of a name that is shortened without the names from which it must differ."""
+
 LONGEST_ROW_NAME: Final = 28
 """The number of characters at which names of rows take a quarter of a printed page's width."""
 
@@ -34,7 +37,7 @@ _LINE_HEIGHT: Final = 1.35
 """The height of a line as a share of the font's size; plotly's is 1.3."""
 
 
-def shortened(text: str, longest: int = LONGEST_NAME) -> str:
+def shortened(text: str, longest: int = LONGEST_LONE_NAME) -> str:
     """Return a text in one line, with at most `longest` characters.
 
     A name without spaces keeps its end too, because that is where similar names differ.

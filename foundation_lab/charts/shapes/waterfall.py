@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from foundation_lab.charts.drawing.canvas import Canvas
 from foundation_lab.charts.drawing.chart import USUAL_MARGINS, Axis, Chart, Margins
+from foundation_lab.charts.drawing.labels import fitted
 from foundation_lab.charts.drawing.marks import Bars, Label, Marker, Points, Position, Share
 from foundation_lab.charts.drawing.texts import text_width
 from foundation_lab.charts.palette import BLACK, RED
@@ -27,6 +28,9 @@ _DEEPEST: Final = 16
 
 _BESIDE_TEXT: Final = 12
 """The pixels between a column of texts and the bars, or the edge of the chart."""
+
+_LONGEST_NAME: Final = 86
+"""The characters of a row's name, which has a service and an operation."""
 
 
 class Span(NamedTuple):
@@ -60,13 +64,15 @@ def waterfall(
 
     A span that is too short for a bar is a diamond, and one that outlasts the axis is marked.
     """
+    names = fitted([span.name for span in spans], _LONGEST_NAME)
+    spans = [span._replace(name=name) for span, name in zip(spans, names, strict=True)]
     times = Axis(f"time since the start ({unit})", range=(0, length))
     if not length:
         times = replace(times, range=(None, None), ticks=[0])
     rows = Axis(
         range=(len(spans) - 0.5, -0.5),
         ticks=range(len(spans)),
-        tick_labels=[span.name for span in spans],
+        tick_labels=names,
         is_labelled=False,  # the labels of an axis cannot be indented
     )
     height = min(26 * len(spans), 200 + 16 * len(spans)) - 20  # many rows are closer together

@@ -16,12 +16,13 @@ import polars as pl
 from foundation_lab.analytics.calls.agent_calls import with_agents_as_callers
 from foundation_lab.analytics.calls.groups import AGENTS, work_of_agents
 from foundation_lab.analytics.frames import require_recording
+from foundation_lab.charts.drawing.labels import fitted
 from foundation_lab.charts.drawing.layout import Layout, Room, layers
 from foundation_lab.charts.page.graphic import MESSAGE_HEIGHT
 from foundation_lab.charts.svg.elements import PICTURE_WIDTH, safe, stretched
 from foundation_lab.documents.view import View
 from foundation_lab.recording.inputs import opened
-from foundation_lab.recording.overview import sample_text
+from foundation_lab.recording.overview import name_of, sample_text
 from foundation_lab.recording.time_arguments import reads_times
 from foundation_lab.reporting.views.activity import activity, add_states, with_groups
 from foundation_lab.reporting.views.panels import area, cells, legend, settled
@@ -29,6 +30,8 @@ from foundation_lab.reporting.views.windows import Windows, fault_legend
 from foundation_lab.units.formatting import duration_text
 
 if TYPE_CHECKING:
+    from collections.abc import Collection
+
     from foundation_lab.charts.drawing.chart import Fault
     from foundation_lab.charts.drawing.scales import Numbers
     from foundation_lab.recording.recording import Recording
@@ -103,7 +106,7 @@ _SMALL: Final = 0.75
 # The characters that fit.
 _LONGEST_BOX_NAME: Final = 24
 _LONGEST_STATE: Final = 23
-_LONGEST_CALLEE: Final = 40
+_LONGEST_CALLEE: Final = _LONGEST_STATE - len("waits for ")
 _LONGEST_LANE_NAME: Final = 60
 _LONGEST_TOOLTIP: Final = 80
 
@@ -168,7 +171,7 @@ def playback_of(
 
     It opens at the worst moment of `period`, and its map includes the `suspect`.
     """
-    title = f"Services of {recording.facts.name} over time"
+    title = f"Services of {name_of(recording.facts)} over time"
     sessions, teams = work_of_agents(recording, calls)
     if weight > 1:  # the sample is one of requests, so only their sessions belong to it
         sessions = sessions.drop_nulls("parent")
@@ -189,8 +192,10 @@ def playback_of(
 
     shown = _shown(found, suspect)
     numbers = {each: _levels(found.services[each]) for each in shown.lanes}
+    callees = {callee for caller, callee in found.arrows if caller in shown.boxes}
+    names = _labels(found, callees | {*shown.boxes}, _LONGEST_CALLEE)
     for each in shown.boxes:
-        numbers[each] |= _details(found, each)
+        numbers[each] |= _details(found, each, names)
     arrows = _arrows(found, shown.arrows)
 
     clock = [windows.text(edge) for edge in windows.edges[:-1]]
@@ -325,11 +330,11 @@ def _levels(service: Service) -> Row:
     }
 
 
-def _details(found: Activity, number: int) -> Row:
+def _details(found: Activity, number: int, names: dict[int, str]) -> Row:
     """Return the numbers that a box has beyond those of a lane."""
     service = found.services[number]
     unit, seconds = _rate_unit(found)
-    texts, waits = _awaited(found, number)
+    texts, waits = _awaited(found, number, names)
     return {
         "rate": _short(service.calls.rate * seconds),
         "unit": unit,
@@ -338,6 +343,12 @@ def _details(found: Activity, number: int) -> Row:
         "callees": texts,
         "states": service.states,
     }
+
+
+def _labels(found: Activity, numbers: Collection[int], longest: int) -> dict[int, str]:
+    """Return short names that keep some services apart."""
+    names = [found.services[number].name for number in numbers]
+    return dict(zip(numbers, fitted(names, longest), strict=True))
 
 
 def _rate_unit(found: Activity) -> tuple[str, int]:
@@ -350,7 +361,7 @@ def _rate_unit(found: Activity) -> tuple[str, int]:
     return "h", 3600
 
 
-def _awaited(found: Activity, number: int) -> tuple[list[str], Numbers]:
+def _awaited(found: Activity, number: int, names: dict[int, str]) -> tuple[list[str], Numbers]:
     """Return texts such as ``waits for db``, and the position of the right one in each window.
 
     A service waits for the callee that holds most of its calls, if that is more than half.
@@ -359,8 +370,7 @@ def _awaited(found: Activity, number: int) -> tuple[list[str], Numbers]:
     held = [np.maximum(found.services[number].busy / 2, _IDLE)]  # the level that a callee must top
     for (caller, callee), calls in found.arrows.items():
         if caller == number:
-            name = found.services[callee].name[:_LONGEST_CALLEE]
-            texts.append(f"waits for {name}")
+            texts.append(f"waits for {names[callee]}")
             held.append(calls.held)
     highest = settled(np.stack(held)).argmax(axis=0)
     used, positions = np.unique(highest, return_inverse=True)
@@ -460,8 +470,10 @@ def _map(
     for pair, numbers in arrows.items():
         caller, callee = (found.services[each] for each in pair)
         shapes += _arrow(caller, callee, numbers, paths[pair], now)
+    labels = _labels(found, boxes, _LONGEST_BOX_NAME)
     for number, numbers in boxes.items():
-        shapes += _box(number, found.services[number], numbers, corners[number], now)
+        service = found.services[number]
+        shapes += _box(number, service, labels[number], numbers, corner=corners[number], now=now)
 
     outer_width = width + 2 * _OUTLINE
     picture = (
@@ -506,13 +518,13 @@ def _curves(layout: Layout[int], arrow: Pair) -> str:
 def _arrow(caller: Service, callee: Service, numbers: Row, path: str, now: int) -> str:
     style = "arrow failing" if _at(numbers["failing"], now) else "arrow"
     width = _at(numbers["width"], now)
-    tooltip = f"{safe(caller.name, _LONGEST_CALLEE)} calls {safe(callee.name, _LONGEST_CALLEE)}"
+    tooltip = f"{safe(caller.name, _LONGEST_TOOLTIP)} calls {safe(callee.name, _LONGEST_TOOLTIP)}"
     return (
         f'<path class="{style}" d="{path}" stroke-width="{width}"><title>{tooltip}</title></path>'
     )
 
 
-def _box(number: int, service: Service, numbers: Row, corner: Pair, now: int) -> str:
+def _box(number: int, service: Service, label: str, numbers: Row, *, corner: Pair, now: int) -> str:
     styles = ["box"]
     states = []
     for first, last, text, style in service.states:
@@ -526,9 +538,9 @@ def _box(number: int, service: Service, numbers: Row, corner: Pair, now: int) ->
     if errors := _at(numbers["errors"], now):
         calls += f", {errors} % fail"
 
-    name = safe(service.name, _LONGEST_BOX_NAME)
+    name = safe(label, _LONGEST_BOX_NAME)
     size = f" {service.group.size}" if service.group else ""
-    characters = len(service.name[:_LONGEST_BOX_NAME]) + _SMALL * len(size)
+    characters = len(label) + _SMALL * len(size)
     font = min(_LARGEST_FONT, int(_FONT_BUDGET / max(characters, 1)))
     if size:
         name += f'<tspan font-size="{_SMALL}em" opacity=".7">{size}</tspan>'

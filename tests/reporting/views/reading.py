@@ -12,7 +12,7 @@ from foundation_lab.units.clock import Clock
 
 def blank_recording(seconds, begin=0):
     """Return what views need of a recording without faults, beside the data that they are given."""
-    facts = SimpleNamespace(name="shop", sample_rate=None, unknown_outcomes=())
+    facts = SimpleNamespace(name="shop", function=None, sample_rate=None, unknown_outcomes=())
     span = begin, begin + seconds
     return SimpleNamespace(facts=facts, horizon=span, _extent=span, clock=Clock(), counts={})
 

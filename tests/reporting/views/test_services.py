@@ -148,7 +148,7 @@ def test_long_names_are_cut(play):
         service("a" * 99, kind="load_shed"), service("b" * 99), arrows={(0, 1): traffic(held=1)}
     )
     tooltips = [each.text for each in parsed(view.body).iter("title")]
-    assert tooltips[:2] == [f"{'a' * 39}… calls {'b' * 39}…", f"{'a' * 79}… load shed"]
+    assert tooltips[:2] == [f"{'a' * 79}… calls {'b' * 79}…", f"{'a' * 79}… load shed"]
     assert [len(each) for each in (*texts(view)[0][::3], lane_names(view)[0])] == [24, 23, 60]
     assert view.data["services"][0]["callees"] == [f"waits for {'b' * 40}"]
 
