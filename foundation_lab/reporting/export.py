@@ -34,6 +34,7 @@ from foundation_lab.output.ownership import export_of, mark_unchanged
 from foundation_lab.output.reservation import reserved
 from foundation_lab.recording.exports.files import write_chrome, write_otlp
 from foundation_lab.recording.inputs import opened
+from foundation_lab.recording.overview import name_of
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.storage.batches import written
 from foundation_lab.reporting.summary import for_json, summarise
@@ -142,7 +143,9 @@ def _write_xlsx(recording: Recording, folder: Path) -> None:
     run["defects"] = "\n".join(run["defects"]) or None
     about = Table([Column("field", list(run)), Column("value", list(run.values()))], name="run")
     tables = [table_named(recording, name) for name in (*MAIN_TABLES, *COMPONENT_TABLES)]
-    content = excel.render(recording.facts.name, [about, *filter(None, tables)], is_report=False)
+    content = excel.render(
+        name_of(recording.facts), [about, *filter(None, tables)], is_report=False
+    )
     (folder / "summary.xlsx").write_bytes(content)
 
 

@@ -19,6 +19,7 @@ from foundation_lab.documents.blocks import Section
 from foundation_lab.documents.card import Card
 from foundation_lab.experiments.impact.wording import noun_of
 from foundation_lab.prose import sentence, wrapped
+from foundation_lab.recording.overview import name_of
 from foundation_lab.recording.time_units import has_unknown_unit
 from foundation_lab.recording.work.estimates import caution_on, estimates_in
 from foundation_lab.recording.work.kinds import REQUESTS
@@ -120,7 +121,7 @@ def _page(
         add_line(estimate, "yellow")
     seed = f"seed {facts.seed} · " if facts.is_simulated else ""
     length = length_text(horizon[1] - horizon[0], is_simpy_model=has_unknown_unit(run))
-    add_line(f"{facts.name} · {seed}{length} · {len(run):,} events · {facts.status}")
+    add_line(f"{name_of(facts)} · {seed}{length} · {len(run):,} events · {facts.status}")
     if facts.function is not None:
         add_line(f"made by {facts.function}")
     return page

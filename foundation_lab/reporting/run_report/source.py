@@ -46,7 +46,8 @@ def identity(request: Request) -> Iterator[Block]:
     else:
         about = [overview.period_text(facts), overview.sample_text(facts) or ""]
         about += [] if facts.status == "complete" else [facts.status]
-    yield _as_it_is(" · ".join(filter(None, [code(facts.name), *about])), Role.TEXT)
+    name = code(overview.name_of(facts))
+    yield _as_it_is(" · ".join(filter(None, [name, *about])), Role.TEXT)
 
 
 def scope(request: Request) -> Iterator[Block]:

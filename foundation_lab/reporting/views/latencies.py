@@ -25,7 +25,7 @@ from foundation_lab.documents.view import View
 from foundation_lab.measures.items import DECIMALS, Items, State
 from foundation_lab.recording.in_code import Code, code_by_digest, code_for
 from foundation_lab.recording.inputs import opened
-from foundation_lab.recording.overview import sample_text
+from foundation_lab.recording.overview import name_of, sample_text
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.work.kinds import REQUESTS, work_named
 from foundation_lab.reporting.findings.evidence import Evidence
@@ -179,7 +179,7 @@ def explorer_in_report(evidence: Evidence, overview: Overview | None) -> View:
 
 
 def _title(recording: Recording) -> str:
-    return f"Requests of {recording.facts.name}"
+    return f"Requests of {name_of(recording.facts)}"
 
 
 def _data(recording: Recording, counts: _Counts, filters: Filters, code: Code) -> dict[str, Any]:

@@ -18,6 +18,7 @@ from foundation_lab.charts.shapes.grid import Row, grid
 from foundation_lab.measures.items import Items
 from foundation_lab.recording.metrics.new_rows import NewRows, source_of
 from foundation_lab.recording.metrics.rows import Wanted
+from foundation_lab.recording.overview import name_of
 from foundation_lab.reporting.views.live_requests import LiveRequests
 from foundation_lab.reporting.views.windows import Windows
 from foundation_lab.telemetry import events
@@ -183,7 +184,7 @@ class RecentRequests:
     """
 
     def __init__(self, recording: Recording, now: float) -> None:
-        self._name = recording.facts.name
+        self._name = name_of(recording.facts)
         begin = now - _RECENT
         self._windows = Windows((begin, now), Clock.of(recording.facts.start, now), _COLUMNS)
         requests = recording.frame(StoredName(_FINISHED), ["time", "outcome", "duration"])
