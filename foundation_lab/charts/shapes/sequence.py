@@ -44,6 +44,9 @@ _ON_LIFELINE: Final = {
 }
 """The kinds of rows that mark one lifeline, with their name in the legend, colour and symbol."""
 
+_BEND: Final = 0.4
+"""How far from its sender's lifeline an arrow runs down, as a share of the gap to the next."""
+
 _ABOVE_NAMES: Final = 16
 """The pixels above a diagram whose title is the heading of its section."""
 
@@ -61,12 +64,13 @@ class Row(msgspec.Struct, frozen=True):
     """One row of a diagram.
 
     Attributes:
-        kind: ``message``, ``down``, ``up``, ``fold``, ``note``, ``verdict``, or a key of
-            `_ON_LIFELINE`.
+        kind: ``message``, ``departure``, ``down``, ``up``, ``fold``, ``note``, ``verdict``, or a
+            key of `_ON_LIFELINE`.
         time: Its time in seconds; of a fold, that of its first message.
         text: Its plain text.
         data: For a message, its row of `analytics.messages`, or at least `from`, `to`, `kind`,
             `body`, `outcome`, `reason` and `arrived`. For a row on one lifeline, the `agent_id`.
+            The arrow of a message starts at the departure with the same `message`, if there is one.
         messages: The number of messages that it stands for.
     """
 
@@ -133,6 +137,11 @@ class _Drawing:
         # The names are not repeated for the last few rows.
         self.named = range(0, max(len(rows) - ROWS_BETWEEN_NAMES // 3, 1), ROWS_BETWEEN_NAMES)
         self.heights = [index + bisect_right(self.named, index) for index in range(len(rows))]
+        self.departures = {
+            row.data["message"]: y
+            for row, y in zip(rows, self.heights, strict=True)
+            if row.kind == "departure"
+        }
         self.bottom = self.heights[-1] + 0.7
         self.columns = max(len(self.places), 1)  # an exception may come before any agent
         self.middle = (self.columns - 1) / 2
@@ -163,7 +172,7 @@ class _Drawing:
                 self._text(label(row.text, 80), self.middle, y - 0.1, **style)
             elif row.kind in _ON_LIFELINE:
                 self._mark(row, y - 0.2)
-            else:
+            elif row.kind in {"down", "up"}:
                 self._outage(index)
         layout = base_layout(title, [note], round(130 + ROW_PIXELS * (self.bottom + 1)))
         layout["title"] |= {"y": 1 - 28 / layout["height"], "yanchor": "bottom"}
@@ -223,14 +232,25 @@ class _Drawing:
         tip = target - 0.05 if target > start else target + 0.05
         loop = [(start + 0.25, y), (start + 0.25, y + 0.25), (tip, y + 0.25)]
         path = [(start, y), *(loop if start == target else [(tip, y)])]
+        text = label(" ".join(row.text.split()), 56)
+        if (top := self.departures.get(data.get("message"))) is not None:
+            # It leaves its sender in an earlier row, and runs down beside the sender's lifeline.
+            bend = start + (_BEND if target >= start else -_BEND)
+            path = [(start, top), (bend, top), (bend, y), (tip, y)]
+            self._caption(text, row, (start, bend), top)
+            self._caption(text + label(remarks_on(data)), row, (bend, target), y)
+        else:
+            self._caption(text + label(remarks_on(data)), row, (start, target), y)
         self._line(
             data["outcome"], path, _tooltip(row), "x" if data["outcome"] == "dropped" else head
         )
+
+    def _caption(self, text: str, row: Row, ends: tuple[float, float], y: float) -> None:
         # A text that is longer than its arrow extends towards the middle of the figure.
-        is_left = (start + target) / 2 <= self.middle
+        is_left = sum(ends) / 2 <= self.middle
         self._text(
-            label(" ".join(row.text.split()), 56) + label(remarks_on(data)),
-            min(start, target) if is_left else max(start, target),
+            text,
+            min(ends) if is_left else max(ends),
             y,
             xanchor="left" if is_left else "right",
             xshift=18 if is_left else -18,

@@ -141,6 +141,7 @@ def explanation_of(
         lines_of,
         history=turns,
         problem=problem,
+        bodies=found.observed.bodies,
         lengths=dict(ended.select("fault_id", "duration").iter_rows()),
         redacted=source.redacted if isinstance(source, FunctionSource) else str,
     )
@@ -166,7 +167,7 @@ class _Found(NamedTuple):
     """What reruns have added to a recording. `fault_events` are those of the `needed` faults."""
 
     problem: Problem
-    observed: Observed = Observed([], {})
+    observed: Observed = Observed([], {}, {})
     needed: Shrunk | None = None
     fault_events: Sequence[int] | None = None
     fault_count: int = 0
@@ -236,7 +237,7 @@ def _agents_to_watch(run: Recording, problem: Problem) -> set[str] | None:
         return None
     if run.frame(StoredName(CHANGE_OF_LIFE))["agent_id"].n_unique() <= _MOST_AGENTS:
         return None
-    turns = turns_of(run, _period_of(run, problem), Observed([], {}), problem.events)
+    turns = turns_of(run, _period_of(run, problem), Observed([], {}, {}), problem.events)
     return {turn.agent for turn in leading_to(problem, turns, _last_faults(turns), ROWS)}
 
 

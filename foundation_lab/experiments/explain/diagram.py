@@ -19,18 +19,19 @@ _ROW_CHARACTERS: Final = 32
 
 
 def diagram_of(lines: Iterable[Line], title: str, note: str) -> Sequence:
-    """Return the diagram, in which a message is drawn where it was handled or lost."""
+    """Return the diagram, in which an arrow ends where its message was handled or lost."""
     rows = [row for line in lines for row in _rows_of(line)]
     return Sequence(rows, label(title, 100), label(note, 140))
 
 
 def _rows_of(line: Line) -> Iterator[Row]:
     time, own = line.time, {"agent_id": line.agent}
-    if line.act in {Act.RECEIVES, Act.MISSES}:
-        outcome = "handled" if line.act is Act.RECEIVES else "dropped"
+    if line.act is Act.SENDS:
+        yield Row("departure", time, line.text, {"message": line.message})
+    elif line.act in {Act.RECEIVES, Act.MISSES}:
         route = {"from": line.sender, "to": line.agent, "sent": line.sent, "arrived": None}
-        fate = {"outcome": outcome, "reason": line.reason, "body": None}
-        yield Row("message", time, line.text, route | fate, messages=1)
+        fate = {"outcome": _outcome_of(line), "reason": line.reason, "body": None}
+        yield Row("message", time, line.text, route | fate | {"message": line.message}, messages=1)
     elif line.act is Act.FAULT:
         yield Row("note", time, f"{line.agent}: {line.text}")
     elif line.act is Act.CRASHES:
@@ -45,6 +46,12 @@ def _rows_of(line: Line) -> Iterator[Row]:
         yield Row(kind, time, f"{line.event} {line.text}".strip(), own)
     else:
         yield Row("verdict", time, f"{line.event}: {line.text}")
+
+
+def _outcome_of(line: Line) -> str:
+    if line.act is Act.MISSES:
+        return "dropped"
+    return "handled" if line.reason is None else "waiting"
 
 
 def _wrapped(changes: str) -> list[str]:

@@ -9,15 +9,17 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from enum import StrEnum
 from operator import attrgetter
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
+from foundation_lab.experiments.explain.fates import fates_in, is_fate
 from foundation_lab.recording.replay import records
 from foundation_lab.telemetry.event import NAMESPACE
-from foundation_lab.telemetry.events import agent, coordination, fault
+from foundation_lab.telemetry.events import agent, coordination, fault, queue
 
 if TYPE_CHECKING:
-    from collections.abc import Collection, Iterator, Sequence
+    from collections.abc import Collection, Sequence
 
+    from foundation_lab.experiments.explain.fates import Fate
     from foundation_lab.experiments.explain.state import Change
     from foundation_lab.recording.events import Events
     from foundation_lab.telemetry.record import Record
@@ -30,6 +32,7 @@ _DOWN: Final = {"failed", "stopped"}
 class Act(StrEnum):
     """What an agent did, or what befell it."""
 
+    SENDS = "sends"
     RECEIVES = "receives"
     MISSES = "misses"
     CHANGES = "changes"
@@ -51,16 +54,25 @@ class Seen(NamedTuple):
 
 
 class Observed(NamedTuple):
-    """What only a rerun shows: the changes of state, and which agent emitted each event."""
+    """What only a rerun shows.
+
+    Attributes:
+        changes: The changes of state.
+        agents: The agent that emitted each event.
+        bodies: Copies of the bodies that are no scalars, by sender and message id. A recording
+            lacks those that JSON cannot express, and the names of a named tuple's fields.
+    """
 
     changes: list[Seen]
     agents: dict[int, str]
+    bodies: dict[tuple[str, str], Any]
 
 
 class Entry(NamedTuple):
     """One act. Its `place` orders it among the sequence numbers of the events.
 
-    The `record` of a message is its arrival or its loss, and `sent` has its body.
+    The `record` of a message is its arrival or its loss, and `sent` has its body. A message
+    `is_waiting` if its receiver began to handle it only after the problem.
     """
 
     place: float
@@ -70,6 +82,7 @@ class Entry(NamedTuple):
     record: Record | None = None
     sent: Record | None = None
     changes: Sequence[Change] = ()
+    is_waiting: bool = False
 
 
 @dataclass(eq=False)
@@ -104,11 +117,11 @@ def turns_of(
 
     entries = [
         *(_of_change(each) for each in observed.changes if each.sequence in period),
-        *_of_messages(events),
+        *map(_of_fate, fates_in(run, events, period.stop)),
         *(
             _of_event(each, observed, is_shown=not has_agents or each.name in shown_names)
             for each in events
-            if each.sequence in violating or not _is_fate(each)
+            if each.sequence in violating or not is_fate(each)
         ),
     ]
     return _grouped(sorted(entries, key=attrgetter("place")))
@@ -118,37 +131,12 @@ def _of_change(seen: Seen) -> Entry:
     return Entry(seen.sequence - 0.5, seen.time, seen.agent, Act.CHANGES, changes=seen.changes)
 
 
-def _is_fate(record: Record) -> bool:
-    fates = coordination.MessageReceived, coordination.MessageHandled, coordination.MessageDropped
-    return isinstance(record.event, fates)
-
-
-def _of_messages(events: Sequence[Record]) -> Iterator[Entry]:
-    """Yield each message where its receiver began to handle it, or else where it ended up."""
-    sent: dict[tuple[str, str], Record] = {}
-    waiting: dict[tuple[str, str], list[Entry]] = {}
-    for record in events:
-        event = record.event
-        if not isinstance(event, coordination.MessageFields):
-            continue
-        key = event.from_, event.message_id
-        entry = Entry(record.sequence, record.time, event.to, Act.RECEIVES, record, sent.get(key))
-        if isinstance(event, coordination.MessageSent):
-            sent[key] = record
-        elif isinstance(event, coordination.MessageReceived):
-            waiting.setdefault(key, []).append(entry)  # a duplicate arrives twice
-        elif isinstance(event, coordination.MessageHandled) and waiting.get(key):
-            arrival = waiting[key].pop(0)
-            place = max(event.began - 0.75, arrival.place)
-            yield arrival._replace(
-                place=place, time=max(record.time - event.duration, arrival.time)
-            )
-        elif isinstance(event, coordination.MessageDropped):
-            if waiting.get(key):
-                waiting[key].pop()
-            yield entry._replace(act=Act.MISSES)
-    for arrivals in waiting.values():
-        yield from arrivals
+def _of_fate(fate: Fate) -> Entry:
+    act = Act.RECEIVES
+    if isinstance(fate.record.event, coordination.MessageDropped):
+        act = Act.MISSES
+    record = fate.record
+    return Entry(fate.place, fate.time, record["to"], act, record, fate.sent, (), fate.is_waiting)
 
 
 def _of_event(record: Record, observed: Observed, *, is_shown: bool) -> Entry:
@@ -163,11 +151,13 @@ def _of_event(record: Record, observed: Observed, *, is_shown: bool) -> Entry:
         elif record["from"] in _DOWN and record["to"] != "unregistered":
             act = Act.RESTARTS
     elif isinstance(event, coordination.MessageFields):
-        name = event.to if _is_fate(record) else event.from_
+        name = event.to if is_fate(record) else event.from_
     elif not record.name.startswith(f"{NAMESPACE}."):
         act = Act.EMITS
+    elif isinstance(event, queue.Delivered):  # its process may be that of the publisher
+        name = event.consumer
     elif name == "main":  # a component's own doing
-        name = record.get("agent_id") or record.get("service") or name
+        name = record.get("agent_id") or record.get("service") or record.get("service_id") or name
     if act is Act.UNSHOWN and is_shown:
         act = Act.EMITS
     return Entry(record.sequence, record.time, name, act, record)

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from foundation_lab.errors import SimulationFailed, ignoring_warnings
 from foundation_lab.experiments.explain.history import CHANGE_OF_LIFE, Observed, Seen
 from foundation_lab.experiments.explain.problem import problems_in
-from foundation_lab.experiments.explain.state import State
+from foundation_lab.experiments.explain.state import State, is_scalar, plain_copy
 from foundation_lab.experiments.rerun_progress import RerunProgress
 from foundation_lab.experiments.shrinking import Shrunk, without_spare_faults
 from foundation_lab.faults.injection import groups_of
@@ -21,6 +21,7 @@ from foundation_lab.telemetry.events import fault as fault_events
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Sequence
 
+    from foundation_lab.agents.network.message import Message
     from foundation_lab.agents.network.participant import Participant
     from foundation_lab.experiments.explain.problem import Problem
     from foundation_lab.faults import Fault
@@ -62,7 +63,7 @@ class Watcher:
     def __init__(
         self, period: range, names: Collection[str] | None, added: Sequence[Fault]
     ) -> None:
-        self.observed = Observed([], {})
+        self.observed = Observed([], {}, {})
         self.faults: dict[object, Injected] = {}
         self.states: dict[str, State] = {}
         self.has_missed_faults = False
@@ -91,9 +92,24 @@ class Watcher:
             order=-(2**30),
             on_error="raise",
         )
+        for component in sim.components.values():
+            if component.kind == "network":
+                self._tap(component)
         for agent in _agents_of(sim):
             self._watch(agent)
         self._look_at(sim, list(self.states), sim.telemetry.sequence)
+
+    def _tap(self, network: Any) -> None:
+        """Copy the bodies of a network's messages, before their receivers can change them."""
+        send = network.send
+
+        def tapped(*arguments: Any, **keywords: Any) -> Message:
+            message: Message = send(*arguments, **keywords)
+            if message.cause in self._period and not is_scalar(message.body):
+                self.observed.bodies[message.sender, message.message_id] = plain_copy(message.body)
+            return message
+
+        network.send = tapped
 
     def _take(self, sim: Simulation, record: Record) -> None:
         if isinstance(record.event, fault_events.Injected):

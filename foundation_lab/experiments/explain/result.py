@@ -83,7 +83,8 @@ class Explanation(Result):
         - `time`, `agent`: when and where. In a model without agents, `agent` is a process.
         - `event`: ``receives`` or ``misses`` for a message, ``changes`` for `ram` and `disk`,
           ``fault``, ``crashes``, ``stops``, ``restarts``, or the name of an event of the model. The
-          last row is the ``violation`` or ``exception``.
+          last row is the ``violation`` or ``exception``. A message is received when its handling
+          begins. If it was overtaken or its sender crashed meanwhile, it also has a row ``sends``.
         - `detail`: the message, the new values, what a crash lost, or the event's fields.
         - `sender`, `sent`: who sent a message, and when.
         """

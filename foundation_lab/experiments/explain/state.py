@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Mapping
-from dataclasses import dataclass
 from enum import Enum
+from functools import cache
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from foundation_lab.experiments.arguments import fields_of_record, scalar
@@ -45,12 +45,29 @@ class Change(NamedTuple):
     after: Any
 
 
-@dataclass(frozen=True)
-class Opaque:
-    """Stands for a value that is not looked into. Only its `content`, if any, can change."""
+class _Opaque:
+    """Stands for a value that is not looked into. Only its content, if any, can change."""
 
-    name: str
-    content: object = None
+    __slots__ = ("_content",)
+
+    def __init__(self, content: object) -> None:
+        self._content = content
+
+    def __eq__(self, other: object) -> bool:
+        return type(other) is type(self) and self._content == other._content
+
+    def __hash__(self) -> int:
+        return hash(self._content)
+
+
+@cache
+def _opaque_class(name: str) -> type[_Opaque]:
+    """Return a class with the name of another, since an object is shown as ``<its class>``."""
+    return type(name, (_Opaque,), {"__slots__": ()})
+
+
+def _opaque(value: object, content: object = None) -> _Opaque:
+    return _opaque_class(type(value).__name__)(content)
 
 
 class State:
@@ -114,8 +131,8 @@ def differences(path: tuple[Any, ...], before: Any, after: Any) -> Iterator[Chan
         return
     kinds = {type(each) for each in (before, after) if each is not ABSENT}
     if kinds == {list} and ABSENT not in (before, after):
-        before, after = dict(enumerate(before)), dict(enumerate(after))
-    elif kinds == {dict}:
+        before, after = _by_position(before, after)
+    elif kinds == {dict} and not _is_empty_member(path, before, after):
         before, after = ({} if each is ABSENT else each for each in (before, after))
     else:
         if not (before != before and after != after):  # noqa: PLR0124  (NaN stays NaN)
@@ -123,6 +140,35 @@ def differences(path: tuple[Any, ...], before: Any, after: Any) -> Iterator[Chan
         return
     for key in before | after:
         yield from differences((*path, key), before.get(key, ABSENT), after.get(key, ABSENT))
+
+
+def is_scalar(value: object) -> bool:
+    """Return whether a value is a number, a text or the like, which has no members."""
+    return type(value) in _SCALARS
+
+
+def plain_copy(value: Any) -> Any:
+    """Return a copy in which each object is the dict of its attributes."""
+    return _Copier().copy(value)
+
+
+def _by_position(before: list[Any], after: list[Any]) -> tuple[dict[int, Any], dict[int, Any]]:
+    """Return the items of two lists to compare. Those that a removal only moved up are left out.
+
+    >>> _by_position([5, 6, 7], [6, 7])
+    ({0: 5}, {})
+    """
+    if (removed := len(before) - len(after)) > 0:
+        unequal = (at for at, item in enumerate(after) if not _is_equal(before[at], item))
+        first = next(unequal, len(after))
+        if _is_equal(before[first + removed :], after[first:]):
+            return dict(enumerate(before[first : first + removed], first)), {}
+    return dict(enumerate(before)), dict(enumerate(after))
+
+
+def _is_empty_member(path: tuple[Any, ...], before: Any, after: Any) -> bool:
+    """Return whether an empty dict came or went within a variable, so that its key is the news."""
+    return len(path) > 2 and {} in (before, after) and ABSENT in (before, after)
 
 
 def _is_equal(copy: Any, value: Any) -> bool:
@@ -137,6 +183,7 @@ class _Copier:
 
     def __init__(self) -> None:
         self._items, self._has_objects = 1, False
+        self._references = 0  # to objects, including repeated ones
         self._around: list[int] = []
         self._objects: set[int] = set()
 
@@ -147,13 +194,14 @@ class _Copier:
 
     def copy(self, value: Any) -> Any:
         value = scalar(value)
-        if type(value) in _SCALARS or isinstance(value, Enum):
+        if is_scalar(value) or isinstance(value, Enum):
             return value
         # Containers may contain themselves, and objects often refer to each other.
         is_repeated = id(value) in self._around or id(value) in self._objects
         if is_repeated or len(self._around) == _MOST_LEVELS:
             self._has_objects = True
-            return Opaque(type(value).__name__)
+            self._references += 1
+            return _opaque(value)
         self._around.append(id(value))
         copied = self._with_members(value)
         self._around.pop()
@@ -172,18 +220,21 @@ class _Copier:
         if isinstance(value, Mapping):
             self._items += len(value)
             return {key: self.copy(member) for key, member in value.items()}
-        return self._of_object(value)
+        self._references += 1
+        before = self._references
+        copied = self._of_object(value)
+        if self._references > before:  # one that refers to no other is cheap to copy again
+            self._objects.add(id(value))
+        return copied
 
     def _of_object(self, value: Any) -> Any:
         self._has_objects = True
-        self._objects.add(id(value))
-        name = type(value).__name__
         if type(value).__module__.startswith(_MACHINERY) or callable(value):
-            return Opaque(name)
+            return _opaque(value)
         if isinstance(value, bytearray) or hasattr(value, "__array_interface__"):
             content = bytes(value) if isinstance(value, bytearray) else value.tobytes()
             self._items += len(content) // 1000  # bytes compare much faster than items
-            return Opaque(name, hash(content))
+            return _opaque(value, hash(content))
         fields = fields_of_record(value) or getattr(value, "__dict__", None)
         if fields is None and (slots := getattr(value, "__slots__", None)):
             fields = {slot: getattr(value, slot, None) for slot in slots}

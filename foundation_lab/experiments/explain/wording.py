@@ -11,8 +11,9 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 from pydantic_core import from_json
 
 from foundation_lab.experiments.arguments import inner_name, noted, secrets_in
-from foundation_lab.experiments.explain.history import Act
-from foundation_lab.experiments.explain.state import ABSENT, Change, Opaque
+from foundation_lab.experiments.explain.fates import key_of
+from foundation_lab.experiments.explain.history import Act, Entry
+from foundation_lab.experiments.explain.state import ABSENT, Change
 from foundation_lab.telemetry.event import NAMESPACE
 from foundation_lab.telemetry.masking import without_known
 from foundation_lab.units.formatting import duration_text, first_few, printable
@@ -20,7 +21,7 @@ from foundation_lab.units.formatting import duration_text, first_few, printable
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Mapping, Sequence
 
-    from foundation_lab.experiments.explain.history import Entry, Turn
+    from foundation_lab.experiments.explain.history import Turn
     from foundation_lab.experiments.explain.problem import Problem
     from foundation_lab.telemetry.record import Record
 
@@ -34,8 +35,10 @@ class Line(NamedTuple):
 
     Attributes:
         act: What the row is about; ``None`` for the problem itself.
-        reason: Why a message was lost.
+        reason: Why a message was lost, or has had no effect.
         is_culprit: Whether its event is one of those that break the rule.
+        receiver: To whom a message is sent, in the row of its sending.
+        message: The number of a message's first event, which its rows have in common.
     """
 
     time: float
@@ -47,18 +50,24 @@ class Line(NamedTuple):
     sent: float | None = None
     reason: str | None = None
     is_culprit: bool = False
+    receiver: str | None = None
+    message: int | None = None
 
     @property
     def detail(self) -> str:
         """The text, with the sender and the fate of a message."""
+        if self.receiver is not None:
+            return f"{self.text} to {printable(self.receiver)}"
         sender = "" if self.sender is None else f" from {printable(self.sender)}"
         return self.text + sender + ("" if self.reason is None else f" ({self.reason})")
 
 
 def lines_of(
     chosen: Sequence[Turn],
+    *,
     history: Sequence[Turn],
     problem: Problem,
+    bodies: Mapping[tuple[str, str], Any],
     lengths: Mapping[str, float],
     redacted: Callable[[str], str],
 ) -> list[Line]:
@@ -68,11 +77,13 @@ def lines_of(
         chosen: The turns to show.
         history: All turns. What any of them holds under a secret's name is masked everywhere.
         problem: The last row.
+        bodies: The bodies that a rerun has seen.
         lengths: How long each fault lasted, by its id, if it ended.
         redacted: Removes the model's secret arguments from a text.
     """
     entries = sorted((each for turn in chosen for each in turn.shown), key=lambda each: each.place)
-    values = _Values(history)
+    entries = sorted([*entries, *_early_sendings(entries)], key=lambda each: each.place)
+    values = _Values(history, bodies)
     lines = []
     written: dict[tuple[str, Any], float] = {}  # where each place was last set
     for entry in _with_joined_changes(entries):
@@ -90,6 +101,30 @@ def _last_line(problem: Problem, lines: Sequence[Line]) -> Line:
         return Line(problem.time, "", None, "exception", problem.text)
     culprits = [line.agent for line in lines if line.is_culprit] or [""]
     return Line(problem.time, culprits[-1], None, "violation", problem.rule)
+
+
+def _early_sendings(entries: Iterable[Entry]) -> Iterable[Entry]:
+    """Return the sending of each message that was overtaken, or outlasted a crash of its sender.
+
+    Any other message has only the row of its arrival, where it seems to have been sent just now.
+    """
+    crashes: dict[str, float] = {}
+    newest: dict[str, float] = {}  # when the newest message that each agent has got was sent
+    sendings: dict[int, Entry] = {}
+    for entry in entries:
+        if entry.act is Act.CRASHES:
+            crashes[entry.agent] = entry.place
+        if (sent := entry.sent) is None:
+            continue
+        has_crashed = crashes.get(sent["from"], -1) > sent.sequence
+        is_overtaken = False
+        if entry.act is Act.RECEIVES:
+            newest[entry.agent] = max(newest.get(entry.agent, sent.time), sent.time)
+            is_overtaken = newest[entry.agent] > sent.time
+        if has_crashed or is_overtaken:
+            sending = Entry(sent.sequence, sent.time, sent["from"], Act.SENDS, sent, sent)
+            sendings[sent.sequence] = sending
+    return sendings.values()
 
 
 def _with_joined_changes(entries: Iterable[Entry]) -> Iterable[Entry]:
@@ -125,20 +160,28 @@ def _line(
     if entry.act is Act.EMITS:
         fields = {name: value for name, value in record.fields.items() if value != entry.agent}
         name = record.name.removeprefix(f"{NAMESPACE}.")
+        if name != record.name:  # the optional fields of a built-in event
+            fields = {field: value for field, value in fields.items() if value is not None}
         return line._replace(event=name, text=values.fields(fields))
     if entry.act is Act.RESTARTS:
         return line
-    sent = entry.sent
-    if sent is not None:
-        line = line._replace(text=values.body(sent), sent=sent.time)
-    text = f"{record['type']} {line.text}".strip()
-    return line._replace(text=text, sender=record["from"], reason=record.get("reason"))
+    return _of_message(line, entry, record, values)
+
+
+def _of_message(line: Line, entry: Entry, record: Record, values: _Values) -> Line:
+    if (sent := entry.sent) is not None:
+        line = line._replace(text=values.body(sent), sent=sent.time, message=sent.sequence)
+    line = line._replace(text=f"{record['type']} {line.text}".strip(), sender=record["from"])
+    if entry.act is Act.SENDS:
+        return line._replace(receiver=record["to"])
+    return line._replace(reason="not yet handled" if entry.is_waiting else record.get("reason"))
 
 
 class _Values:
     """Shows values by the rule for a model's arguments, and remembers the secrets among them."""
 
-    def __init__(self, history: Sequence[Turn]) -> None:
+    def __init__(self, history: Sequence[Turn], bodies: Mapping[tuple[str, str], Any]) -> None:
+        self._bodies = bodies
         self._secrets: dict[str, str] = {}
         for entry in (entry for turn in history for entry in turn.entries):
             for change in entry.changes:
@@ -160,8 +203,11 @@ class _Values:
             return f"{place} {verb} (was {self._text(name, change.before)})"
         if isinstance(change.before, set) and isinstance(change.after, set):
             added, removed = change.after - change.before, change.before - change.after
-            if not (added and removed):
-                return f"{place} {'+' if added else '-'}= {self._text(name, added or removed)}"
+            if not (added and removed) or len(change.after) > len(added) + len(removed):
+                parts = ((sign, part) for sign, part in (("+", added), ("-", removed)) if part)
+                return ", ".join(
+                    f"{place} {sign}= {self._text(name, part)}" for sign, part in parts
+                )
         return f"{place}={self._text(name, change.after)}"
 
     def fields(self, fields: Mapping[Any, Any], outer: object = None) -> str:
@@ -174,8 +220,10 @@ class _Values:
     def body(self, sent: Record) -> str:
         """Return the body of a message, whose beginning the recording has, mostly as JSON."""
         text, name = sent["body"], sent["type"]
+        seen = self._bodies.get(key_of(sent))
+        self._secrets |= secrets_in(name, seen)
         if text is None:
-            return ""
+            return "" if seen is None else self._content(name, seen)
         is_cut = sent["size"] > len(text.encode())
         if is_cut:  # a secret that is cut in two could not be recognised
             text = re.sub(r"[^\s,\[{]*$", "", text)
@@ -183,8 +231,11 @@ class _Values:
             body = from_json(text, allow_partial=is_cut)
         except ValueError:
             body = text
-        shown = self.fields(body, name) if isinstance(body, dict) else self._text(name, body)
+        shown = self._content(name, body)
         return f"{shown.rstrip(']}')}…" if is_cut else shown
+
+    def _content(self, name: str, body: Any) -> str:
+        return self.fields(body, name) if isinstance(body, dict) else self._text(name, body)
 
     def _key(self, path: tuple[Any, ...], key: object) -> str:
         """Show a key, which may itself be a secret, as in a dict of sessions."""
@@ -193,8 +244,6 @@ class _Values:
         return text.strip("'") if isinstance(key, str) else text
 
     def _text(self, name: object, value: Any) -> str:
-        if isinstance(value, Opaque):
-            return f"<{value.name}>"
         secrets = secrets_in(name, value)
         self._secrets |= secrets
         if isinstance(value, float):  # the fields of a model's own events are stored as floats

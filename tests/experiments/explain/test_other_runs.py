@@ -7,8 +7,10 @@ import pytest
 
 from foundation_lab import (
     Backend,
+    Consumer,
     Crash,
     Outage,
+    Queue,
     ServiceError,
     Simulation,
     SlowDown,
@@ -113,6 +115,29 @@ def test_a_model_of_services_is_explained_by_its_events():
     assert explanation.frame.filter(event="card.charged", detail="order=4").height == 2
     assert explanation.frame.filter(event="fault")["agent"].to_list() == ["db"]
     assert explanation.plot().data
+
+
+def test_the_events_of_a_queue_are_those_of_the_queue_or_its_consumer():
+    def model(seed=1):
+        def ship(message):
+            telemetry.emit("parcel.shipped")
+            yield 0.5
+
+        sim = Simulation(seed)
+        orders = Queue(sim, "orders")
+        Consumer(sim, "shipper", orders, ship)
+        Workload(sim, "web", constant_rate(1), lambda: orders.publish("book"))
+        apart = telemetry.Invariant(
+            "apart", "parcel.shipped", lambda a, b: b.time - a.time < 0.9, consecutive=True
+        )
+        testing.monitor(sim, apart).attach()
+        return sim
+
+    frame = lab.explain(quiet_run(model, Crash(service="shipper", start=1.1, duration=0.1))).frame
+
+    assert set(frame.filter(event="queue.delivered")["agent"]) == {"shipper"}
+    assert frame.filter(event="queue.redelivered")["agent"].to_list() == ["orders"]
+    assert "None" not in " ".join(frame["detail"])
 
 
 def test_a_missing_response_is_violated_when_it_was_due():

@@ -2,6 +2,8 @@
 
 from collections import deque
 from dataclasses import dataclass
+from decimal import Decimal
+from types import SimpleNamespace
 
 import numpy as np
 import pytest
@@ -20,6 +22,13 @@ def with_cycle():
     value = {"n": 1}
     value["self"] = value
     return value
+
+
+def with_peers():
+    peers = [SimpleNamespace(term=1) for _ in range(30)]
+    for peer in peers:
+        peer.others = peers.copy()
+    return peers[0]
 
 
 def explained(create, change):
@@ -50,10 +59,37 @@ def explained(create, change):
         (lambda: [1], lambda x: x.append(2), ["ram.x.1=2"]),
         (lambda: deque([1]), lambda x: x.append(2), ["ram.x.1=2"]),
         (lambda: {"a": 1, "b": 2}, lambda x: x.pop("a"), ["ram.x.a removed (was 1)"]),
+        (lambda: deque([1, 2, 3]), deque.popleft, ["ram.x.0 removed (was 1)"]),
+        (lambda: [5, 6, 7, 8], lambda x: x.remove(6), ["ram.x.1 removed (was 6)"]),
+        (lambda: [5, 5], list.pop, ["ram.x.1 removed (was 5)"]),
+        (lambda: {"a": 1}, lambda x: x.update(b={}), ["ram.x.b={}"]),
+        (lambda: {"a": {}}, dict.clear, ["ram.x.a removed (was {})"]),
         (lambda: {1}, lambda x: x.add(2), ["ram.x += {2}"]),
+        (lambda: {1}, lambda x: x.symmetric_difference_update({1, 2}), ["ram.x={2}"]),
+        (
+            lambda: set(range(30)),
+            lambda x: x.symmetric_difference_update({1, 99}),
+            ["ram.x += {99}, ram.x -= {1}"],
+        ),
         (lambda: Lease("ann"), lambda x: setattr(x, "holder", "bo"), ["ram.x.holder='bo'"]),
+        (with_peers, lambda x: setattr(x, "term", 2), ["ram.x.term=2"]),
         (with_cycle, lambda x: x.update(n=2), ["ram.x.n=2"]),
         (lambda: np.zeros(3), lambda x: x.fill(1), ["ram.x=<ndarray>"]),
+        (
+            dict,
+            lambda x: x.update(a=[np.zeros(3), iter([])]),
+            ["ram.x.a=[<ndarray>, <list_iterator>]"],
+        ),
+        (
+            lambda: dict.fromkeys("ab", Lease("ann")),
+            lambda x: setattr(x["a"], "holder", "bo"),
+            ["ram.x.a.holder='bo', ram.x.b.holder='bo'"],
+        ),
+        (
+            lambda: {"a": Decimal(1), "b": Decimal(2)},
+            lambda x: x.update(b=x["a"]),
+            ["ram.x.b=Decimal('1')"],
+        ),
         (lambda: np.zeros(3), lambda x: None, []),
         (lambda: float("nan"), lambda x: None, []),
         (lambda: dict.fromkeys(range(50_000), 0), lambda x: x.update({7: 1}), ["ram.x.7=1"]),
