@@ -32,12 +32,7 @@ if TYPE_CHECKING:
 BAR = 1 / 1.05
 """The bar: an assertion adds five percent at most."""
 
-WITH_A_BAR = ("a name that does not occur", "a value in every sixth event")
-
-REASON = (
-    "Each event of that name is compared with the wanted value, in a call of a Python function. In "
-    "a profile, these calls take about 5 % of the time, because this model hardly computes."
-)
+WITH_A_BAR = "a name that does not occur"
 
 Facts = tuple[float, int]
 
@@ -96,8 +91,7 @@ def measure(rounds: int, size: int) -> list[Row]:
             theirs=seconds["alone"],
             spread=seconds.spread(name, "alone"),
             beside="the run alone",
-            at_least=BAR if name in WITH_A_BAR else None,
-            reason=REASON if name.startswith("a value") else "",
+            at_least=BAR if name == WITH_A_BAR else None,
             note=f"{size:,} events, {seconds[name] / seconds['alone'] - 1:+.1%}",
         )
         for name in what

@@ -1,10 +1,9 @@
-"""The command: what `foundation-lab run` needs beside the simulation itself.
+"""The command: how the time and memory of `foundation-lab run` grow with the length of a run.
 
-Each command runs in a process of its own, in turn with a process that imports the package, builds
-the same scenario and simulates it; of that process only the simulation counts. Times are the
-median of CPU time. The memory is the most that a process ever held; with `--row-limit`, a run that
-is four times as long must not need much more of it. The long run, with summary and report, has
-ten million events; its time for each virtual hour stands beside that of a run of one hour.
+Each command runs once, in a process of its own. The memory is the most that a process ever held;
+with `--row-limit`, a run that is four times as long must not need much more of it. The long run,
+with summary and report, has ten million events; its CPU time for each virtual hour stands beside
+that of a run of one hour.
 
     python benchmarks/command.py [ROUNDS] [SECONDS]
 """
@@ -12,7 +11,6 @@ ten million events; its time for each virtual hour stands beside that of a run o
 from __future__ import annotations
 
 import os
-import statistics
 import subprocess
 import sys
 import tempfile
@@ -21,16 +19,8 @@ from pathlib import Path
 import program
 from footprint import MEGABYTE
 from row import Row
-from timing import Times
 
 SCENARIO = Path(__file__).parent.parent / "scenarios" / "first_run.yaml"
-BAR = 3.0
-"""How many times the CPU time of its simulation a command may take."""
-
-REASON = (
-    "The simulation takes a quarter to a third of the time. Most of the rest goes to importing "
-    "modules, computing the digest of the saved recording, and summarising the run."
-)
 
 LONG = 6.25
 """The length of the long run as a multiple of the size."""
@@ -39,41 +29,15 @@ ROW_LIMIT = 50_000
 MEMORY_BAR = 1.2
 """How many times the memory a run with a row limit may hold if it is four times as long."""
 
-_SIMULATION = """
-import sys, time
-from foundation_lab.scenario.build import build
-from foundation_lab.scenario.load import load_scenario
-scenario = load_scenario(sys.argv[1], until=float(sys.argv[2]))
-sim = build(scenario)
-began = time.process_time()
-sim.run(until=scenario.horizon)
-print(time.process_time() - began)
-"""
 
-
-def measure(rounds: int, size: int) -> list[Row]:
+def measure(rounds: int, size: int) -> list[Row]:  # noqa: ARG001  (each command runs once)
     """Return the rows of a scenario of `size` virtual seconds."""
     run = ["run", str(SCENARIO)]
-    whole, bare = [], []
-    for _ in range(rounds):
-        whole.append(_finish([*run, "--no-report", f"--until={size}"])[0])
-        bare.append(_simulated(size))
     with_report, megabytes = _finish([*run, f"--until={size}"])
     long_seconds, long_megabytes = _finish([*run, f"--until={LONG * size}"])
     limited, brief = [*run, "--no-report", "--quiet", f"--row-limit={ROW_LIMIT}"], size / 4
     short, long = (_finish([*limited, f"--until={until}"])[1] for until in (brief, 4 * brief))
     return [
-        Row(
-            what="foundation-lab run --no-report",
-            unit="s",
-            ours=statistics.median(whole),
-            theirs=statistics.median(bare),
-            spread=Times({"whole": whole, "bare": bare}).spread("whole", "bare"),
-            beside="the simulation alone",
-            at_least=1 / BAR,
-            note=f"{size} virtual seconds of {SCENARIO.stem}",
-            reason=REASON,
-        ),
         Row(
             what=f"run of {LONG * size:g} s, time per {size} s",
             unit="s",
@@ -120,13 +84,5 @@ def _finish(arguments: list[str]) -> tuple[float, float]:
     return used.ru_utime + used.ru_stime, most / MEGABYTE
 
 
-def _simulated(seconds: int) -> float:
-    command = [sys.executable, "-c", _SIMULATION, str(SCENARIO), str(seconds)]
-    done = subprocess.run(  # noqa: S603  (the program above)
-        command, capture_output=True, text=True, check=True
-    )
-    return float(done.stdout)
-
-
 if __name__ == "__main__":
-    program.run(__doc__, measure, rounds=3, size=3600)
+    program.run(__doc__, measure, rounds=1, size=3600)

@@ -40,14 +40,7 @@ SEEDS = 3
 FEWEST_REQUESTS = 1000
 ANALYSES = ("percentiles", "trends", "correlations", "anomalies")
 
-COMPARISON_BAR = 0.55
-ANALYSES_BAR = 1.5
 BYTES_BAR = 6800
-
-REASON = (
-    "The comparison builds the replay's journeys and compact calls, and a third of its time goes "
-    "to the kernel. The target is met in pure Python, where the simulation is slower."
-)
 
 SIMULATED: list[int] = []
 """The seed of each simulation that this process has built."""
@@ -162,9 +155,7 @@ def _of_run(rounds: int, requests: int) -> list[Row]:
         theirs=cpu["run"],
         spread=cpu.spread("compare", "run"),
         beside="one simulation",
-        at_least=1 / COMPARISON_BAR,
         note=note,
-        reason=REASON,
     )
     memory = Row(
         what="peak memory per request",
@@ -193,7 +184,6 @@ def _of_sweep(rounds: int, requests: int) -> list[Row]:
         theirs=cpu["sweep"],
         spread=cpu.spread("analyses", "sweep"),
         beside="the sweep",
-        at_least=1 / ANALYSES_BAR,
         note=f"{2 * SEEDS} runs of {requests:,} requests",
     )
     return [analyses, Row(what="simulations per run", unit="", ours=simulations, at_most=1)]

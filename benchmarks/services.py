@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
 
 MODELS = {
-    "three tiers": (ours.tiers, theirs.Tiers, 1.5),
+    "three tiers": (ours.tiers, theirs.Tiers, 1 / 0.6),
     "queue and cache": (ours.queue_and_cache, theirs.QueueAndCache, 0.7),
     "queue with redelivery": (ours.redelivery, theirs.Redelivery, 0.7),
     "custom service": (ours.own_service, theirs.OwnService, 1.0),

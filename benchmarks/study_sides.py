@@ -27,7 +27,9 @@ MOST_RERUN = 50_000
 """A report reruns the model without its fault up to this many requests, and so does the script."""
 
 
-def shop(seed: int, seconds: float, clients: int, servers: int = 4) -> Simulation:
+def shop(
+    seed: int, seconds: float, clients: int, servers: int = 4, *, has_errors: bool = False
+) -> Simulation:
     """Return the model."""
     import foundation_lab as fl  # noqa: PLC0415
 
@@ -44,7 +46,7 @@ def shop(seed: int, seconds: float, clients: int, servers: int = 4) -> Simulatio
     start, end = (share * seconds for share in FAULT)
     window = fl.Window(start=start, duration=end - start)
     fl.inject(sim, db, fl.SlowDown(factor=3), when=window)
-    if clients > 1:
+    if has_errors:
         fl.inject(sim, db, fl.ErrorRate(rate=1 / 3), when=window)
     return sim
 
@@ -53,7 +55,7 @@ def ours(seed: int, seconds: float, clients: int, folder: str) -> None:
     """Simulate, display, plot, replay with more servers, compare and report."""
     from foundation_lab import lab  # noqa: PLC0415
 
-    sizes = {"seconds": seconds, "clients": clients}
+    sizes = {"seconds": seconds, "clients": clients, "has_errors": clients > 1}
     run = lab.run(shop, seed=seed, overrides=sizes, until=seconds, progress=False)
     run._repr_html_()
     lab.percentiles(run)._repr_html_()

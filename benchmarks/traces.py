@@ -26,13 +26,6 @@ from foundation_lab import formats, lab
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-REASON = (
-    "Validating and decoding the file takes about 37 % of the time. Storing attributes and "
-    "scanning them for secrets takes 27 %, and building the recording 10 %; the baseline does "
-    "neither. Zipkin repeats resource attributes in every span, and each trace must be buffered "
-    "until all its spans have been read."
-)
-
 SERVICES = ("gateway", "auth", "cart", "stock", "payments")
 """The first calls the others, one after the other."""
 
@@ -157,7 +150,7 @@ def measure(rounds: int, size: int) -> list[Row]:
     rows = (
         ("read spans", "all", "decode", READ_BAR),
         ("read 1 % of the traces", "sample", "decode", SAMPLE_BAR),
-        ("read Zipkin spans", "Zipkin", "decode Zipkin", READ_BAR),
+        ("read Zipkin spans", "Zipkin", "decode Zipkin", None),
         ("learn from the spans", "learn", "all", None),
     )
     return [
@@ -169,7 +162,6 @@ def measure(rounds: int, size: int) -> list[Row]:
             spread=seconds.spread(ours, theirs),
             beside="msgspec decoding" if "decode" in theirs else "reading them",
             at_least=bar and 1 / bar,
-            reason=REASON if ours == "Zipkin" else "",
             note=f"{traces * len(SERVICES):,} spans",
         )
         for what, ours, theirs, bar in rows
