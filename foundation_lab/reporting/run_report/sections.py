@@ -71,6 +71,7 @@ def blocks_of(request: Request) -> list[Block]:
     body: list[Block] = []
     appendix: list[Block] = []
     stated: set[str] = set()
+    _build_calls_first(request)
     for entry in _SECTIONS:
         if request.medium not in entry.media or (entry.is_in_appendix and not request.has_appendix):
             continue
@@ -85,3 +86,15 @@ def blocks_of(request: Request) -> list[Block]:
     title = "Appendix: all analyses, tables and charts"
     folded = Section(title, appendix, anchor="appendix", is_folded=True)
     return [*body, folded, source.signature(request)]
+
+
+def _build_calls_first(request: Request) -> None:
+    """Build the table of all calls now if the appendix will need it.
+
+    Otherwise, several earlier sections would each rebuild the calls of a few requests.
+    """
+    run = request.run
+    if request.medium is not Medium.PAGE or not request.has_appendix or not run.facts.is_simulated:
+        return
+    if request.evidence.weight == 1 and not request.evidence.requests.is_empty():
+        _ = run.calls
