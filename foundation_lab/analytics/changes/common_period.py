@@ -41,17 +41,17 @@ def common_period(before: Events, after: Events) -> Period:
 
 
 class Covered:
-    """The work of one run within a `common_period`.
+    """The work of one run within its `common_period` with another.
 
     Attributes:
         ledger, derived: The work that started in the period, for the tests of `fault_effects`.
     """
 
-    def __init__(self, run: Events, period: Period) -> None:
+    def __init__(self, run: Events, other: Events, period: Period) -> None:
         self._start, end = period
         self._is_cut = math.isfinite(end)
         self._horizon = run.horizon[0], end if self._is_cut else run.horizon[1]
-        ledger, derived = ledger_of(run), derived_work(run)
+        ledger, derived = ledger_of(run), derived_work(run, beside=other)
         every = derived.ledger.items | ledger.items
         self._items = {name: self._at_end(work) for name, work in every.items()}
         self.ledger: Ledger = self._selected(ledger)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import cached_property
 from typing import TYPE_CHECKING, NamedTuple
 
 import polars as pl
@@ -74,7 +75,7 @@ class FaultEffects:
         self.faults = [Occurrence(*row) for row in spans.iter_rows()]
         self.ledger = ledger_of(run, only)
         self._run = run
-        self._derived = derived_work(run) if only is None and self.faults else None
+        self._has_end_to_end = only is None and bool(self.faults)
         self._reactions = reactions_of(run)
         self._strikes = run.frame(fault.Struck, ["time"])["time"]
         self._agents = set(run.frame(agent.Registered, ["agent_id"])["agent_id"])
@@ -97,7 +98,8 @@ class FaultEffects:
     def without_counterfactual(self) -> list[Finding]:
         """Return the episodes as the run alone shows them."""
         findings = []
-        for episode in episodes_within(self.ledger, self.faults, self._end_to_end(self._derived)):
+        own = derived_work(self._run, beside=self._run) if self._has_end_to_end else None
+        for episode in episodes_within(self.ledger, self.faults, self._end_to_end(own)):
             end = max(each.end for each in episode.faults)
             # The equally long time just before the faults stands in for the counterfactual.
             shifted = pl.col("time") + (end - episode.period.start)
@@ -117,7 +119,13 @@ class FaultEffects:
         return compare(counterfactual.ledger, self.ledger)
 
     def _end_to_end(self, baseline: DerivedWork | None) -> list[EndToEnd]:
-        return pair_end_to_end(baseline, self._derived) if baseline and self._derived else []
+        if not (self._has_end_to_end and baseline and baseline.ledger.kinds):
+            return []
+        return pair_end_to_end(baseline, self._derived)
+
+    @cached_property
+    def _derived(self) -> DerivedWork:
+        return derived_work(self._run)
 
     def _left_out(self, counterfactual: Counterfactual) -> list[Occurrence]:
         plans = set(counterfactual.left_out)

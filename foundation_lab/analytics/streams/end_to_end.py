@@ -14,6 +14,7 @@ from foundation_lab.recording.remembered import once_per_run
 from foundation_lab.recording.work import kinds
 from foundation_lab.recording.work.declared.entities import declared_work, leading_work
 from foundation_lab.recording.work.journeys.members import unrelated_streams
+from foundation_lab.recording.work.journeys.rows import may_outlast_requests
 from foundation_lab.recording.work.kinds import JOURNEYS, PROCESSES, Kind
 
 if TYPE_CHECKING:
@@ -46,7 +47,8 @@ def explored_streams(run: Events, named: Collection[str] = ()) -> list[Stream]:
     Other process kinds, journeys and `leaderless_streams` are included only if they are `named`.
     """
     usual = streams_of(run)
-    journeys = [one for one in journey_streams(run) if one.name in named or _outlasts_response(one)]
+    journeys = journey_streams(run) if named else longer_journeys(run)
+    journeys = [one for one in journeys if one.name in named or _outlasts_response(one)]
     of_elections = leaderless_streams(run) if kinds.LEADERLESS.name in named else []
     return [*process_streams(run, named), *usual, *journeys, *of_elections]
 
@@ -61,8 +63,14 @@ def leaderless_streams(run: Events) -> list[Stream]:
     return [Stream(kind.name, kind, kind.name, items_of(kinds.Work(kind, run)), run)]
 
 
-def derived_work(run: Events) -> DerivedWork:
-    """Return the work that `explored_streams` adds to `streams_of`, the widest kind first."""
+def derived_work(run: Events, beside: Events | None = None) -> DerivedWork:
+    """Return the work that `explored_streams` adds to `streams_of`, the widest kind first.
+
+    If it will only be compared with the run `beside` it, and neither shows any, none is derived.
+    """
+    shown = _shown_derived_streams(run)
+    if beside is not None and not (shown or _shown_derived_streams(beside)):
+        return DerivedWork(Ledger({}, {}, run.horizon), shown, {})
     possible = [JOURNEYS] if run.facts.entities is None else kinds.DERIVED.values()
     every = {kind.name: work for kind in possible if (work := _derived(run, kind))}
     ledger = Ledger(
@@ -70,10 +78,8 @@ def derived_work(run: Events) -> DerivedWork:
         {name: items_of(work) for name, work in every.items()},
         run.horizon,
     )
-    shown = (stream for stream in explored_streams(run) if is_derived(stream.kind))
-    keys = frozenset((stream.kind.name, stream.group) for stream in shown)
     can_trace = JOURNEYS.name in every and kinds.has_clients(run)
-    return DerivedWork(ledger, keys, unrelated_streams(whole_run(run)) if can_trace else {})
+    return DerivedWork(ledger, shown, unrelated_streams(whole_run(run)) if can_trace else {})
 
 
 def is_derived(kind: Kind) -> bool:
@@ -117,6 +123,8 @@ def journey_streams(run: Events) -> list[Stream]:
 
 def longer_journeys(run: Events) -> list[Stream]:
     """Return the journey streams that add information beyond their first part."""
+    if _derived(run, JOURNEYS) is None or not _clients_with_longer_journeys(run):
+        return []
     return [stream for stream in journey_streams(run) if _outlasts_response(stream)]
 
 
@@ -139,6 +147,11 @@ def with_all_journeys(run: Events, names: Sequence[str]) -> tuple[str, ...]:
     return (*(name for name in names if name != JOURNEYS.name), *journeys)
 
 
+def _shown_derived_streams(run: Events) -> frozenset[tuple[str, str]]:
+    derived = (stream for stream in explored_streams(run) if is_derived(stream.kind))
+    return frozenset((stream.kind.name, stream.group) for stream in derived)
+
+
 def _streams_of_kind(run: Events, kind: Kind) -> dict[str, Stream]:
     """Return the streams of a derived kind of work, or none if it cannot be derived."""
     if (work := _derived(run, kind)) is None:
@@ -159,6 +172,8 @@ def _outlasts_response(journeys: Stream) -> bool:
 
 @once_per_run
 def _clients_with_longer_journeys(run: Events) -> frozenset[str]:
+    if not may_outlast_requests(whole_run(run)):
+        return frozenset()
     work = kinds.work_named(run, JOURNEYS.name)
     ended, unfinished = work.ended, work.unfinished
     differs = ended["duration"] > ended["response_time"] + ROUNDING

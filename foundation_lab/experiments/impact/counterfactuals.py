@@ -98,7 +98,8 @@ def counterfactual_without(
     with RerunProgress(run, 1) as own_bar:
         repeat, left_out, separate = _repeat(model, plan, plans, bar or own_bar)
 
-    ledger, derived = ledger_of(repeat, work), derived_work(repeat) if work is None else None
+    ledger = ledger_of(repeat, work)
+    derived = derived_work(repeat, beside=run) if work is None else None
     if repeat.horizon[1] > run.horizon[1]:  # the run was cut short
         ledger = ledger.cut_to(run.horizon)
         derived = derived and derived._replace(ledger=derived.ledger.cut_to(run.horizon))

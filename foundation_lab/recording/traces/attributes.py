@@ -221,9 +221,9 @@ def _keep_routes(recording: Events, values: pl.DataFrame) -> pl.Series:
 
 def _with_columns(recording: Events, calls: pl.DataFrame) -> pl.DataFrame:
     rows = with_nodes(recording, calls)
-    attributes = columns_of(
-        add_by_sequence(rows.select("sequence"), attribute_texts(recording))["attributes"]
-    )
+    if (texts := attribute_texts(recording)).is_empty():
+        return rows
+    attributes = columns_of(add_by_sequence(rows.select("sequence"), texts)["attributes"])
     taken = {*SCHEMA, "route", "node"}
     names = {key: f"attributes.{key}" for key in attributes.columns if key in taken}
     copied = [key for key, heading in names.items() if heading in attributes]

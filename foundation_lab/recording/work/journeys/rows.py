@@ -17,7 +17,7 @@ from foundation_lab.recording.storage.lookups import events_with_ids
 from foundation_lab.recording.storage.row_numbers import or_null
 from foundation_lab.recording.work.journeys import parts
 from foundation_lab.recording.work.journeys.background import background_calls
-from foundation_lab.recording.work.journeys.origins import origins_of, sequences
+from foundation_lab.recording.work.journeys.origins import NO_EVENT, origins_of, sequences
 from foundation_lab.telemetry.events import queue, request
 
 if TYPE_CHECKING:
@@ -52,6 +52,21 @@ def journeys(recording: Events) -> pl.DataFrame:
         *parts.aligned(failed, firsts["origin"]),
     ]
     return _with_columns_of_work(recording, pl.DataFrame(columns))
+
+
+def may_outlast_requests(recording: Events) -> bool:
+    """Return False if each journey is one request and nothing more, without building their rows."""
+    other_parts = parts.message_starts, parts.sessions, parts.agent_messages
+    if any(len(read(recording)) for read in other_parts):
+        return True
+    origins, never = origins_of(recording).of_events, len(recording)
+    started, finished = (sequences(recording, each) for each in (request.Started, request.Finished))
+    if np.bincount(origins[started] - NO_EVENT).max(initial=0) > 1:  # requests share an id
+        return True
+    responses = np.full(never + 1, never)  # by origin, the event that ends the request
+    responses[origins[finished]] = finished
+    has_later_event = (np.arange(never) > responses[origins[:-1]]).any()
+    return bool(has_later_event or (responses[_origins_at_work(recording)] < never).any())
 
 
 def untraced_workers(recording: Events) -> list[str]:
