@@ -81,7 +81,6 @@ def _check_budget(row, least, most):
 
 def stream_row(scene, row):
     tally = Tally.of(scene.run, *scene.stream(row["stream"]))
-    row["throughput"] = _value(row["throughput"].removesuffix("/s"))
     _check_metrics(row, tally, 0, scene.run.until, scene.run.until)
 
 
@@ -158,8 +157,9 @@ def breaker_row(scene, row):
     lengths = np.diff([0, *(change["time"] for change in rows("state_change")), scene.run.until])
     row["opened"].equals(states.count("open"))
     require(row["state"] == states[-1], f"it was {states[-1]}")
-    for state in ("closed", "open", "half-open", "down"):
-        row[f"{state} for"].equals(lengths[np.equal(states, state)].sum())
+    headings = {state: f"time {state}" for state in ("closed", "open", "half-open")}
+    for state, heading in (headings | {"down": "downtime"}).items():
+        row[heading].equals(lengths[np.equal(states, state)].sum())
 
 
 def queue_row(scene, row):
@@ -181,6 +181,32 @@ def queue_row(scene, row):
             row[f"{field} max"].equals(max(values))
 
 
+def protocol_row(scene, row):
+    pieces = scene.run.pieces("sessions", row["protocol"])
+    tally = Tally.of(scene.run, "sessions", row["protocol"])
+    row["sessions"].equals(len(pieces))
+    row["completed"].equals(tally.count("ok"))
+    row["failed"].lies_between(*(tally.failures + lost for lost in tally.lost))
+    row["open"].equals(tally.count("open"))
+    for percent in (50, 99) if len(tally.latencies) else ():
+        row[f"p{percent}"].equals(tally.quantile(percent / 100))
+
+    # A session without a coordinator shares its messages with the protocol's other traffic.
+    has_peers = scene.run.rows("mabeam.coordination.peer_started")
+    ids = {piece.first["session_id"] for piece in pieces}
+    dropped = scene.run.rows("mabeam.coordination.message_dropped")
+    messages = {
+        "messages": scene.run.rows("mabeam.coordination.message_sent"),
+        "lost": [message for message in dropped if message["reason"] != "session_over"],
+        "late": [message for message in dropped if message["reason"] == "session_over"],
+    }
+    for heading, rows in messages.items():
+        if has_peers or not pieces:
+            row[heading].lies_between(0, len(rows))
+        else:
+            row[heading].equals(sum(message["session_id"] in ids for message in rows))
+
+
 TABLES = {
     ("objective", "observed"): objective_row,
     ("stream", "count"): stream_row,
@@ -191,6 +217,7 @@ TABLES = {
     ("retry", "calls"): retry_row,
     ("breaker", "state"): breaker_row,
     ("queue", "published"): queue_row,
+    ("protocol", "sessions"): protocol_row,
 }
 """The check of a row, by the first two headings of its table."""
 
@@ -217,6 +244,7 @@ def _value(text: str) -> Figure | str | None:
 def _check_metrics(row, stream, start, end, until):
     tally = stream.begun(start, math.inf if end == until else end)
     row["count"].lies_between(*tally.judged)
+    row["throughput"] = _value(row["throughput"].removesuffix("/s"))
     row["throughput"].equals(stream.throughput(start, end, until))
     if tally.count("unknown"):
         require(not isinstance(row["error rate"], Figure), "some outcomes are unknown")
