@@ -176,6 +176,8 @@ def test_sliders_follow_the_keyboard_in_a_page_and_stay_apart_in_a_notebook(tmp_
         for width in (700, 1400):
             page.set_viewport_size({"width": width, "height": 800})
             assert page.evaluate(FLAWS) == []
+        page.emulate_media(media="print")  # on paper, they would compare the baseline with itself
+        assert not page.locator("#sliders").is_visible()
 
         notebook.set_content("".join(each._repr_html_() for each in (other, view, other)))
         notebook.get_by_role("slider", name="kind").last.press("End")
