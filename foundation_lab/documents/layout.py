@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 import re
+import unicodedata
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, replace
 from itertools import chain, zip_longest
@@ -66,7 +67,7 @@ class TextTable:
     def _text_rows(self, width: float) -> Iterator[str]:
         """Yield the header and then each row. A row may span several lines."""
         sizes = self._column_widths(width)
-        pads = [str.rjust if heading in self.numeric else str.ljust for heading in self.headings]
+        pads = [_right if heading in self.numeric else _left for heading in self.headings]
         for row in (self.headings, *self.rows):
             columns = map(self._lines, self.headings, row, sizes)
             yield "\n".join(
@@ -78,11 +79,12 @@ class TextTable:
         parts = [cell]
         if heading in self.numeric and len(printable(cell)) > size:
             parts = _AFTER_ARROW.split(cell)
-        return [line for part in parts for line in wrapped(part, size).split("\n")]
+        room = size + max(len(cell) - _width(cell), 0)  # `wrapped` counts accents too
+        return [line for part in parts for line in wrapped(part, room).split("\n")]
 
     def _column_widths(self, width: float) -> list[int]:
         columns = [[*map(printable, each)] for each in zip(self.headings, *self.rows, strict=True)]
-        sizes = [max(map(len, column)) for column in columns]
+        sizes = [max(map(_width, column)) for column in columns]
         room = width - len(_GAP) * (len(sizes) - 1)
         texts = [place for place, name in enumerate(self.headings) if name not in self.numeric]
         while texts and sum(sizes) > room:
@@ -94,5 +96,22 @@ class TextTable:
             for place in sorted(range(len(sizes)), key=sizes.__getitem__, reverse=True):
                 if place not in texts and sum(sizes) > room:
                     columns[place] = [*chain(*map(breaks.split, columns[place]))]
-                    sizes[place] = max(map(len, columns[place]))
+                    sizes[place] = max(map(_width, columns[place]))
         return sizes
+
+
+def _left(text: str, size: int) -> str:
+    return text + " " * (size - _width(text))
+
+
+def _right(text: str, size: int) -> str:
+    return " " * (size - _width(text)) + text
+
+
+def _width(text: str) -> int:
+    """Return the columns that a text takes in a terminal: two for ``日``, none for an accent."""
+    if text.isascii():
+        return len(text)
+    wide = sum(unicodedata.east_asian_width(each) in {"W", "F"} for each in text)
+    combining = sum(unicodedata.category(each) == "Mn" for each in text)
+    return len(text) + wide - combining

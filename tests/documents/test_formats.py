@@ -18,6 +18,7 @@ from foundation_lab.documents.blocks import (
     for_readers,
 )
 from foundation_lab.documents.cells import Change, Remarked
+from foundation_lab.documents.layout import TextTable
 from foundation_lab.documents.table import Column, Table
 from foundation_lab.prose import Note
 from foundation_lab.units.values import (
@@ -191,3 +192,9 @@ def test_readers_of_a_file_get_no_advice():
     blocks = [Section("", [Paragraph([note], Role.CAUTION), table])]
     assert text.render(blocks).count("see errors") == 2
     assert text.render(for_readers(blocks)).count("2 runs failed.") == 2
+
+
+def test_a_terminal_aligns_columns_after_wide_and_combining_characters():
+    rows = [["日本", "1"], ["e\N{COMBINING ACUTE ACCENT}", "2"], ["abcde", "3"]]
+    lines = TextTable(["name", "n"], rows, {"n"}).text().splitlines()
+    assert [line.count(" ") for line in lines] == [3, 3, 6, 2]
