@@ -18,7 +18,7 @@ from foundation_lab._interface.suggestions import explains_options
 from foundation_lab.analytics.objectives.judge import TOO_LONG, Reading, objection
 from foundation_lab.analytics.objectives.verdicts import label_of
 from foundation_lab.analytics.streams.account import ONLY_SUCCESSFUL
-from foundation_lab.documents.blocks import Listing
+from foundation_lab.documents.blocks import Figure, Listing, Section
 from foundation_lab.documents.card import Card
 from foundation_lab.documents.cells import Code, OutOf, Strong, Worded
 from foundation_lab.documents.result import Result
@@ -669,6 +669,16 @@ class Verdicts(Result):
     def _chart(self, *metrics: str, **options: Any) -> Chart:
         """Return the chart that `lab.plot` draws."""
         return self.results._chart(*metrics, **options)
+
+    def _report(self) -> list[Section]:
+        """Return the verdicts, and each run's distance from the limits if there are any."""
+        from foundation_lab.analytics.plots.objectives import objective_chart  # noqa: PLC0415
+
+        answer, chart = super()._report()
+        if (objectives := self.results._objectives).targets:
+            figure = Figure(partial(objective_chart, objectives, is_whole=False))
+            chart = replace(chart, blocks=[figure])
+        return [answer, chart]
 
     def _label(self, objective: Objective) -> str:
         """Return an objective as reports word it. Its `name` is stable, because JUnit uses it."""

@@ -42,6 +42,10 @@ _IN_OVERVIEW: Final = {
     "clients": {"success", "throughput", *(METRICS[name].label for name in LATENCY_COLUMNS)},
     "usage": _OF_RESOURCES,
     "model_resources": _OF_RESOURCES,
+    "backends": {"utilisation", "wait mean"},
+    "breakers": {"time open"},
+    "caches": {"hit ratio"},
+    "protocols": _PERCENTILES,
 }
 """The columns whose figures the overview has too."""
 
@@ -145,7 +149,7 @@ def _is_in_overview(table: Table, overview: Overview | None) -> bool:
     """Return whether the overview has each row of a table, apart from the total of the clients."""
     if overview is None or not len(table):
         return False
-    names = {*overview.frame["stream"], *overview.resources["resource"], _TOTAL}
+    names = {*overview.series["name"].unique(), _TOTAL}
     return names.issuperset(table.columns[0].values)
 
 

@@ -9,6 +9,7 @@ from bs4 import BeautifulSoup
 
 import foundation_lab as fl
 from foundation_lab import formats, lab
+from foundation_lab.agents import AgentRegistry, Coordinator, MajorityVote, Network
 from foundation_lab.reporting.run_report import analyses, sections
 from foundation_lab.reporting.run_report.sections import Entry
 from tests.reporting.pages import read_table, render, sheets
@@ -128,3 +129,35 @@ def test_authors_result_keeps_the_headline_that_the_opening_has_too():
 def test_same_run_gives_the_same_bytes(ending, tmp_path):
     first, second = (shop(error_rate=0.1).report(tmp_path / f"{n}.{ending}") for n in "ab")
     assert first.read_bytes() == second.read_bytes()
+
+
+def test_tables_of_components_leave_their_rates_and_times_to_the_overview(tmp_path):
+    def cached(seed=1):
+        sim = fl.Simulation(seed)
+        db = fl.Backend(sim, "db", service_time=fl.exponential(0.1), error_rate=0.6)
+        cache = fl.Cache(sim, "cache", ttl=0.3)
+        policy = fl.pipeline(cache, fl.CircuitBreaker(sim, "breaker", failure_threshold=3))
+        fl.Workload(sim, "web", fl.poisson(10), lambda: policy.call(db.request))
+        agents = AgentRegistry(sim, network=Network(sim))
+        team = [agents.register(name).name for name in "abc"]
+        Coordinator(sim, agents).repeat(team, MajorityVote("Go?", ["yes"]), interval=5, timeout=2)
+        return sim
+
+    run = lab.run(cached, until=20)
+    page = render(run)
+    in_overview = {
+        "backends": {"utilisation", "wait mean"},
+        "caches": {"hit ratio"},
+        "breakers": {"time open"},
+        "sessions": {"p50", "p99"},
+    }
+    for anchor, columns in in_overview.items():
+        assert columns.isdisjoint(read_table(page, anchor)[0]), anchor
+    assert "hit ratio" in sheets(run.report(tmp_path / "r.xlsx"))["caches"][0]
+
+
+def test_report_on_a_gate_draws_its_limits_and_no_other_metrics():
+    verdicts = lab.gate("first_run", until=2, seeds=2, at_most={"p50": 0.9}, workers=0)
+    chart = BeautifulSoup(render(verdicts), "html.parser").select_one("#chart").text
+    assert "≤ 900 ms" in chart
+    assert "success rate" not in chart
