@@ -3,7 +3,7 @@
 What an agent does in a turn can depend only on the message that it handles, and on its state. So
 the causes of a turn are these, in order of their distance from it:
 
-1. The turn that sent its message, and the loss of any message that it sent.
+1. The turn that sent its message, also through a queue, and the loss of any message that it sent.
 2. The last change of each of the agent's variables, its last crash, and its process's last event.
 3. The last message of each type that the agent got or missed from each sender, since a message
    without effect may be the bug. Likewise the last of each of the model's own events.
@@ -147,7 +147,8 @@ class _Links:
             return
         for entry in turn.entries:
             if entry.record and not entry.sent and entry.record.cause in self.of_event:
-                yield _BY_STATE, self.of_event[entry.record.cause]
+                cause = self.of_event[entry.record.cause]
+                yield (_BY_STATE if cause.agent == turn.agent else _BY_MESSAGE), cause
         yield from self._last_on_each_topic(turn)
 
     def _last_on_each_topic(self, turn: Turn) -> Iterator[tuple[int, Turn]]:

@@ -158,7 +158,7 @@ def _of_event(record: Record, observed: Observed, *, is_shown: bool) -> Entry:
         name = event.consumer
     elif name == "main":  # a component's own doing
         name = record.get("agent_id") or record.get("service") or record.get("service_id") or name
-    if act is Act.UNSHOWN and is_shown:
+    if act is Act.UNSHOWN and (is_shown or record.get("service_id")):  # as of a queue or a backend
         act = Act.EMITS
     return Entry(record.sequence, record.time, name, act, record)
 

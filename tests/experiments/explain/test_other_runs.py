@@ -1,6 +1,7 @@
 """Every kind of run gets a true explanation, or one that says what is unknown."""
 
 import gc
+from contextlib import suppress
 from itertools import count
 
 import pytest
@@ -22,7 +23,14 @@ from foundation_lab import (
 )
 from foundation_lab.agents import AgentRegistry
 from foundation_lab.errors import DoubtfulRuntimeWarning, SimulationFailed
-from tests.experiments.explain.models import CRASH, LOST_REPLY, charged_twice, payments, quiet_run
+from tests.experiments.explain.models import (
+    CRASH,
+    LOST_REPLY,
+    ONCE,
+    charged_twice,
+    payments,
+    quiet_run,
+)
 
 
 def assert_is_only_recorded(explanation, reason):
@@ -138,6 +146,34 @@ def test_the_events_of_a_queue_are_those_of_the_queue_or_its_consumer():
     assert set(frame.filter(event="queue.delivered")["agent"]) == {"shipper"}
     assert frame.filter(event="queue.redelivered")["agent"].to_list() == ["orders"]
     assert "None" not in " ".join(frame["detail"])
+
+
+def test_the_services_that_an_agent_calls_are_part_of_its_story():
+    def outbox(seed=1):
+        def relay(agent):
+            while True:
+                yield 1
+                yield from orders.publish(agent.disk.setdefault("next", 1))
+                with suppress(ServiceError):
+                    yield from db.request()
+                    agent.disk["next"] += 1
+
+        def charge(job):
+            yield 0.02
+            telemetry.emit("card.charged", order=job.body)
+
+        sim = Simulation(seed)
+        orders, db = Queue(sim, "orders"), Backend(sim, "db", service_time=0.1)
+        AgentRegistry(sim).register("relay", main=relay)
+        Consumer(sim, "bank", orders, charge)
+        testing.monitor(sim, ONCE).attach()
+        return sim
+
+    frame = lab.explain(quiet_run(outbox, Crash(service="db", start=1.05, duration=0.1))).frame
+
+    events = frame.filter(agent="relay")["event"].to_list()
+    assert events.count("queue.published") == 2
+    assert "outcome='error'" in frame.filter(event="backend.served")["detail"].item()
 
 
 def test_a_missing_response_is_violated_when_it_was_due():
