@@ -116,6 +116,8 @@ def _only_failures_lack(labels: pl.Series, sides: Populations) -> bool:
 
 def _column(labels: pl.Series, sides: Populations) -> Column | None:
     """Return a column with a code for each request; ``None`` if it separates none of a side."""
+    if labels.eq_missing(labels.first()).all():  # as most are, which saves hashing each row
+        return None
     side, lost_share = sides.side, 0.0
     if not sides.are_named and _only_failures_lack(labels, sides):
         if labels.drop_nulls().n_unique() <= 1:

@@ -122,14 +122,17 @@ class Populations:
 
     def swapped(self) -> Populations:
         """Return the same requests with the later side first."""
-        order = np.argsort(-self.side, kind="stable")
+        order, count = np.argsort(-self.side, kind="stable"), np.count_nonzero(self.side == BEFORE)
+        labels, strata = (
+            rows[count:].vstack(rows[:count]).rechunk() for rows in (self.labels, self.strata)
+        )
         return replace(
             self,
             side=AFTER - self.side[order],
             duration=self.duration[order],
             failed=None if self.failed is None else self.failed[order],
-            labels=self.labels.select(pl.all().gather(order)),
-            strata=self.strata.select(pl.all().gather(order)),
+            labels=labels,
+            strata=strata,
             times=self.times and self.times[::-1],
             shared_times=self.shared_times and self.shared_times[::-1],
             sample_rates=self.sample_rates[::-1],

@@ -47,7 +47,8 @@ def explored_streams(run: Events, named: Collection[str] = ()) -> list[Stream]:
     Other process kinds, journeys and `leaderless_streams` are included only if they are `named`.
     """
     usual = streams_of(run)
-    journeys = journey_streams(run) if named else longer_journeys(run)
+    names_journeys = any(str(name).endswith(kinds.end_to_end_name("")) for name in named)
+    journeys = journey_streams(run) if names_journeys else longer_journeys(run)
     journeys = [one for one in journeys if one.name in named or _outlasts_response(one)]
     of_elections = leaderless_streams(run) if kinds.LEADERLESS.name in named else []
     return [*process_streams(run, named), *usual, *journeys, *of_elections]

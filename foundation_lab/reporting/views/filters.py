@@ -14,6 +14,7 @@ import polars as pl
 
 from foundation_lab.recording.calls import SCHEMA, first_with_same_id
 from foundation_lab.recording.in_code import Code
+from foundation_lab.recording.storage.row_numbers import codes_of
 from foundation_lab.recording.texts.redaction import is_shown
 from foundation_lab.recording.traces.attribute_names import without_copies
 from foundation_lab.recording.traces.attributes import attribute_texts, with_routes
@@ -176,15 +177,22 @@ def _of_callees(
 ) -> list[_Candidate]:
     """Return the services that are called within requests."""
     inner = recording.calls.select("sequence", "correlation_id", "service", "parent").drop_nulls()
-    pairs = inner.select(value="service", row=first_with_same_id(recording, inner, rows))
+    requests = first_with_same_id(recording, inner, rows)
+    services, names = codes_of(inner["service"].filter(requests.is_not_null()))
+    # One number for each request and service that it calls. Sorting is faster than hashing texts.
+    pairs = np.sort(requests.drop_nulls().cast(pl.Int64).to_numpy() * len(names) + services)
+    places, services = np.divmod(pairs[np.diff(pairs, prepend=-1) > 0], len(names))
     # Requests that share an id share their calls, so the first has the weights of all.
     firsts = first_with_same_id(recording, rows, rows).fill_null(len(rows)).to_numpy()
     sums = np.zeros((weights.width, len(rows) + 1), np.int64)
     for total, column in zip(sums, weights, strict=True):
         np.add.at(total, firsts, column.to_numpy())
-    pairs = pairs.drop_nulls().unique()
-    totals = pl.DataFrame(dict(zip(weights.columns, sums, strict=True)))[pairs["row"]]
-    ranked = _ranked(totals.with_columns(pairs["value"]), weights)
+    totals = np.zeros((weights.width, len(names)), np.int64)
+    for total, own in zip(totals, sums, strict=True):
+        np.add.at(total, services, own[places])
+    by_service = pl.DataFrame(dict(zip(weights.columns, totals, strict=True)))
+    by_service = by_service.with_columns(value=pl.Series(names, dtype=pl.String))
+    ranked = _ranked(by_service, weights)
     entries = set(rows["service"].unique())
     return [_Candidate(None, value) for value in ranked["value"] if value not in entries]
 

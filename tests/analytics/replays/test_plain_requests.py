@@ -31,7 +31,8 @@ def site(seed=1, later=""):
         tasks.append(asyncio.create_task(asyncio.Event().wait()))
         await sim.do(api())
 
-    fl.Workload(sim, "web", fl.poisson(5), with_task if later == "silent task" else api)
+    arrivals = fl.timestamps([number / 5 for number in range(150)])  # all calls end in the run
+    fl.Workload(sim, "web", arrivals, with_task if later == "silent task" else api)
     return sim
 
 
