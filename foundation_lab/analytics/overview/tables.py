@@ -16,7 +16,7 @@ from foundation_lab.documents.cells import Cell, Phrase, Remarked, Strong, Worde
 from foundation_lab.documents.table import Column, Table
 from foundation_lab.prose import plain
 from foundation_lab.units.formatting import first_few
-from foundation_lab.units.values import COUNT, MISSING, NUMBER, SECONDS, SHARE, TEXT
+from foundation_lab.units.values import COUNT, MISSING, NUMBER, SECONDS, SHARE, TEXT, TIME
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -242,13 +242,22 @@ def _peaks(runs: Runs) -> Table:
     pairs, decimals = runs.rows(STREAM), runs.windows.decimals
     write = [replace(run.scope.write, decimals=decimals) for run, _ in pairs]
     failures = [_failures(track, own) for (_, track), own in zip(pairs, write, strict=True)]
+    highest = [_highest_p99(*pair) for pair in pairs]
+    fullest = [_most_in_flight(track) for _, track in pairs]
     columns = [
-        Column("highest p99", [_highest_p99(*pair) for pair in pairs], SECONDS),
-        Column("most in flight", [_most_in_flight(track) for _, track in pairs], COUNT),
+        Column("highest p99", highest, SECONDS),
+        Column("most in flight", fullest, COUNT),
         Column("failures", failures, TEXT),
+        Column("highest p99 from", _starts(highest), TIME, is_displayed=False),
+        Column("most in flight at", _starts(fullest), TIME, is_displayed=False),
     ]
     note = "failures are dated by their end, but p99 and stuck work by the start"
     return replace(_of_tracks(runs, STREAM, columns, "overview peaks"), write=write, notes=[note])
+
+
+def _starts(peaks: Sequence[object]) -> list[float | None]:
+    """Return the times of some peaks, for which a workbook needs a column with another unit."""
+    return [peak.start if isinstance(peak, _Peak) else None for peak in peaks]
 
 
 def _highest_p99(run: Run, track: Track) -> _Peak | None:

@@ -2,7 +2,7 @@
 
 import pytest
 
-from foundation_lab import Backend, Simulation, Workload, constant_rate, lab
+from foundation_lab import Backend, Simulation, Workload, constant_rate, lab, timestamps
 from tests.reporting.pages import sheets
 
 OPTIONS = {"until": 10, "workers": 0}
@@ -54,3 +54,13 @@ def test_sections_precede_the_overview(books):
     assert with_sections[-1] == plain[-1]
     assert books[1]["Clients"] == books[1]["sweep"]
     assert books[1]["clients 2"] == books[0]["clients"]
+
+
+def test_a_workbook_has_the_times_of_the_overviews_peaks(tmp_path):
+    sim = Simulation()
+    db = Backend(sim, "db", service_time=1)
+    Workload(sim, "web", timestamps([1, 12, 12.5]), db.request)
+    overview = lab.overview(lab.run(sim, until=20), window=5)
+    headings, row = sheets(overview.report(tmp_path / "overview.xlsx"))["overview peaks"]
+    peaks = dict(zip(headings, row, strict=True))
+    assert (peaks["highest p99 from (s)"], peaks["most in flight at (s)"]) == (10, 12.5)
