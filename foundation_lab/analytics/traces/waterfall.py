@@ -116,12 +116,14 @@ class TimeAxis:
         text: Words a duration.
     """
 
-    def __init__(self, recording: Events, trace: Trace) -> None:
+    def __init__(self, recording: Events, trace: Trace, *, to_last_leg: bool = False) -> None:
         legs: Sequence[Leg] = [trace.whole]
         if trace.noun != REQUEST:
             legs = [trace.whole, *trace.legs]
         self._horizon = whole_run(recording).horizon[1]
         self.begin = min(leg.start for leg in legs)
+        if to_last_leg:  # such as the handler of a message that a request published
+            legs = [trace.whole, *trace.legs]
         self.length = max(map(self.end_of, legs)) - self.begin
         self.text: Callable[[float | None], str]
         clock = recording.clock

@@ -94,14 +94,15 @@ class _Waterfall(NamedTuple):
         total: The number of calls that the request has.
         causes: A row with the time and the name of each event.
         axis: The distance between two labels in hundredths of a percent, then the labels.
-        is_outlasted: Whether some calls ended after the request.
+        longer_axis: If some calls ended after the request, the position at which the last one
+            ended, followed by an `axis` that reaches it.
     """
 
     calls: list[tuple[int, tuple[int | str, ...]]]
     total: int
     causes: list[tuple[str, str]]
     axis: tuple[int | str, ...]
-    is_outlasted: bool
+    longer_axis: tuple[int | str, ...]
 
 
 def listing(
@@ -205,10 +206,12 @@ def _picture(recording: Recording, example: Example | None) -> tuple[str, int]:
 
 def _waterfall(recording: Recording, example: Example) -> _Waterfall:
     trace = example.trace
-    axis = TimeAxis(recording, trace)
+    own, longer = TimeAxis(recording, trace), TimeAxis(recording, trace, to_last_leg=True)
+    axis = own if own.length else longer  # a request that only publishes takes no time
 
     def position(time: float) -> int:
-        return round(_WHOLE * min(max((time - axis.begin) / (axis.length or 1), 0), 1))
+        elapsed = min(max(time - axis.begin, 0), longer.length)
+        return round(_WHOLE * elapsed / (axis.length or 1))
 
     calls: list[tuple[int, tuple[int | str, ...]]] = []
     for leg, depth, rank in rows_of(trace, _MOST_CALLS):
@@ -225,8 +228,11 @@ def _waterfall(recording: Recording, example: Example) -> _Waterfall:
         seconds = round(event["time"] - axis.begin, 9) + 0.0  # adding 0.0 removes -0.0
         name = f"{event['service'] or ''} {event_text(event['event'])}"
         causes.append((duration_text(seconds), shortened(name, _LONGEST_EVENT)))
-    is_outlasted = max(leg.end for leg in trace.legs) - trace.whole.end > axis.length / _WHOLE
-    return _Waterfall(calls, len(trace.legs), causes, _labels(axis), is_outlasted)
+    last_end = max(leg.end for leg in trace.legs)
+    longer_axis: tuple[int | str, ...] = ()
+    if last_end - trace.whole.end > own.length / _WHOLE:
+        longer_axis = (max(position(last_end), _WHOLE), *_labels(longer))
+    return _Waterfall(calls, len(trace.legs), causes, _labels(axis), longer_axis)
 
 
 def _labels(axis: TimeAxis) -> tuple[int | str, ...]:
@@ -252,7 +258,7 @@ class _Texts:
             self._row(text for cause in waterfall.causes[-most:] for text in cause),
             self._row(waterfall.axis),
             waterfall.total - len(calls),
-            int(waterfall.is_outlasted),
+            self._row(waterfall.longer_axis),
         ]
 
     def _row(self, values: Iterable[int | str]) -> str:

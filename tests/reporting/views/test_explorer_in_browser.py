@@ -5,6 +5,7 @@ import re
 import polars as pl
 import pytest
 
+import foundation_lab as fl
 from foundation_lab import formats, lab
 from foundation_lab.reporting import views, write_report
 from tests.reporting.chromium import CHROMIUM, FLAGS, FLAWS, NEEDS_CHROMIUM
@@ -33,7 +34,28 @@ def report(payments, tmp_path_factory):
 
 
 @pytest.fixture(scope="module")
-def browser(report):
+def reports_on_jobs(tmp_path_factory):
+    """Return reports on one request that takes 1 s or no time, and then queues a job of 3 s."""
+
+    def model(seed=1, seconds=1):
+        sim = fl.Simulation(seed)
+        jobs = fl.Queue(sim, "jobs")
+        fl.Consumer(sim, "worker", jobs, lambda _: sim.sleep(3))
+
+        def submit():
+            yield seconds
+            yield from jobs.publish("job")
+
+        fl.Workload(sim, "web", fl.timestamps([1]), submit)
+        return sim
+
+    folder = tmp_path_factory.mktemp("jobs")
+    runs = {seconds: lab.run(model, until=10, overrides={"seconds": seconds}) for seconds in (0, 1)}
+    return {seconds: run.report(folder / f"{seconds}.html") for seconds, run in runs.items()}
+
+
+@pytest.fixture(scope="module")
+def browser(report, reports_on_jobs):
     with pytest.importorskip("playwright.sync_api").sync_playwright() as playwright:
         yield playwright.chromium.launch(executable_path=CHROMIUM, args=FLAGS)
 
@@ -90,6 +112,27 @@ def test_click_on_a_latency_spike_opens_its_waterfall(page, payments, report, wi
     slowest = payments.requests.sort("duration")["correlation_id"][-1]
     assert slowest in page.locator(".requested").inner_text()
     page.wait_for_function(IS_IN_SIGHT, arg=page.locator(".requested .call").first.element_handle())
+
+
+@pytest.mark.parametrize(
+    ("seconds", "stream", "widths"),
+    [(1, "web", [100, 0]), (1, "jobs", [25, 75]), (0, "jobs", [0, 100])],
+)
+def test_waterfall_spans_the_latency_that_was_clicked(
+    page, reports_on_jobs, seconds, stream, widths
+):
+    page.goto(reports_on_jobs[seconds].as_uri())
+    panels = page.locator("#overview .cell:has-text('p99 and p50') .panel")
+    panel = panels.nth(["web", "jobs"].index(stream))
+    panel.press("Home")
+    for _ in range(60):
+        if page.locator("output small").count():  # this window has a request
+            break
+        panel.press("ArrowRight")
+    panel.press("Enter")
+    bars = page.locator(".requested .call i")
+    first, *_, last = bars.evaluate_all("(all) => all.map((e) => parseFloat(e.style.width))")
+    assert [first, last] == widths
 
 
 def test_request_that_a_report_lacks_has_code_that_draws_it(page, payments, report):
@@ -203,7 +246,7 @@ def test_waterfall_shows_the_main_calls_at_their_times_and_its_rows_fold(page):
     rows = page.locator(".call:visible")
     assert page.locator(".fall .axis span").all_inner_texts() == ["0", "1 s", "2 s", "3 s"]
     assert page.locator(".call.failed").inner_text().split("\n") == [
-        ATTACK[:39] + "…",
+        ATTACK[:63] + "…",
         "1 ms, error",
     ]
     last = rows.filter(has_text="s29")

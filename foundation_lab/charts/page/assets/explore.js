@@ -1,4 +1,5 @@
 // The explorer's list and filters. `reporting/views/listing.py` describes its data.
+const WHOLE = 1000; // positions are thousandths of a request
 const numbersIn = (letters) => (letters.match(/[a-z]*[A-Z]/g) ?? []).map(
   (number) => [...number].reduce((sum, digit) => 26 * sum + parseInt(digit, 36) - 10, 0));
 
@@ -13,12 +14,15 @@ function serviceColours() {
   };
 }
 
-function waterfall(calls, axis, texts, colourOf) { // its rows fold
+// Returns calls as rows that fold. The axis ends at the position `last`, and cuts off what is later.
+function waterfall(calls, [last, step, ...labels], texts, colourOf) {
+  const percent = (place) => (100 * Math.min(place, last)) / last;
   const rows = calls.split(" ").map((call) => {
     const [depth, name, service, result, hasFailed, isMain, ...places] = numbersIn(call);
     const bars = element("div");
     for (let n = 0; n < places.length; n += 2) {
-      bars.append(element(n ? "b" : "i", { style: `left:${places[n] / 10}%;width:${places[n + 1] / 10}%` }));
+      const left = percent(places[n]), width = percent(Math.min(places[n + 1], Math.max(last - places[n], 0)));
+      bars.append(element(n ? "b" : "i", { style: `left:${left}%;width:${width}%` }));
     }
     const className = hasFailed ? "call failed" : "call", style = `--depth:${depth};--colour:${colourOf(service)}`;
     const cells = [element("span", {}, texts[name]), bars, element("span", {}, texts[result])];
@@ -46,7 +50,6 @@ function waterfall(calls, axis, texts, colourOf) { // its rows fold
   }
   others.onclick = () => setHidden(rows, false);
   setHidden([]);
-  const [step, ...labels] = numbersIn(axis);
   const ticks = labels.map((text, n) => element("span", { style: `left:${(n * step) / 100}%` }, texts[text]));
   const ruler = element("div", { className: "axis" }, ...ticks);
   return element("div", { className: "fall", style: `--step:${step / 100}%` }, ruler, ...rows, others);
@@ -73,24 +76,25 @@ function codeLine(value) {
 
 // Returns a request with a function that makes its element, which is drawn when it is first opened.
 function listedRequest([id, window, filters, started, took, failure, spent], trace, data, colourOf) {
-  function content() {
-    const [calls, causes, axis, lacking, isOutlasted] = trace ?? [];
-    const parts = trace ? [waterfall(calls, axis, data.texts, colourOf)] : [];
+  function content(isJourney) { // a journey also has the work that outlasted the request
+    const [calls, causes, axis, lacking, longerAxis] = trace ?? [];
+    const chosenAxis = () => (isJourney && longerAxis ? numbersIn(longerAxis) : [WHOLE, ...numbersIn(axis)]);
+    const parts = trace ? [waterfall(calls, chosenAxis(), data.texts, colourOf)] : [];
     if (!trace) parts.push(element("p", { className: "soft" }, "Its calls are not in this page."));
     if (lacking) parts.push(element("p", { className: "soft" }, `Shorter calls not shown: ${lacking.toLocaleString("en")}.`));
     if (trace) parts.push(...causeList(causes, data.texts));
-    if (id !== null) parts.push(element("small", {}, `correlation_id: ${id}`), codeLine(codeFor(data, id, isOutlasted)));
+    if (id !== null) parts.push(element("small", {}, `correlation_id: ${id}`), codeLine(codeFor(data, id, longerAxis)));
     return parts;
   }
   let details;
-  function row(isOpen) {
+  function row(isOpen, isJourney) {
     if (!details) {
       const outcome = element("span", { className: failure && "failed" }, failure || data.success);
       const cells = [element("span", {}, started), element("b", {}, took), outcome, element("span", {}, spent)];
       details = element("details", {}, element("summary", {}, ...cells));
       details.ontoggle = () => details.children.length > 1 || details.append(...content());
     }
-    if (isOpen) Object.assign(details, { open: true }).ontoggle();
+    if (isOpen) Object.assign(details, { open: true }).replaceChildren(details.firstChild, ...content(isJourney));
     return details;
   }
   const isIn = (filter) => Math.floor(filters / 2 ** filter) % 2 === 1; // `>>` has only 32 bits
@@ -179,7 +183,7 @@ function explore(view, data) {
     select(+from.value, +to.value);
     requested?.classList.remove("requested");
     const absent = () => element("div", {}, element("p", {}, `The request ${id} is not in this page. This line draws it:`), codeLine(line));
-    requested = requests.find((request) => request.id === id)?.row(true) ?? absent();
+    requested = requests.find((request) => request.id === id)?.row(true, line.endsWith("journey=True)")) ?? absent();
     requested.classList.add("requested");
     heading.after(requested);
     for (let fold = list.closest("details"); fold; fold = fold.parentElement.closest("details")) fold.open = true;
