@@ -73,6 +73,7 @@ def explained(create, change):
         ),
         (lambda: Lease("ann"), lambda x: setattr(x, "holder", "bo"), ["ram.x.holder='bo'"]),
         (with_peers, lambda x: setattr(x, "term", 2), ["ram.x.term=2"]),
+        (bytearray, lambda x: x.append(1), ["ram.x=<bytearray>"]),
         (with_cycle, lambda x: x.update(n=2), ["ram.x.n=2"]),
         (lambda: np.zeros(3), lambda x: x.fill(1), ["ram.x=<ndarray>"]),
         (
@@ -120,6 +121,32 @@ def test_a_collection_does_not_hide_what_else_a_crash_lost():
 
     assert "ram.voted lost" in explanation.frame.filter(event="crashes")["detail"].item()
     assert "ram.voted lost" in explanation.plot().to_json()
+
+
+def test_a_large_value_is_watched_only_near_the_end(monkeypatch):
+    monkeypatch.setattr("foundation_lab.experiments.explain.state._MOST_WORK", 550)
+
+    def model(seed=1):
+        def main(agent):
+            table = agent.ram["table"] = [0] * 100
+            for step in range(1, 21):
+                yield 0.1
+                table[step] = step
+                telemetry.emit("desk.stepped")
+            telemetry.emit("desk.broke")
+
+        sim = Simulation(seed)
+        AgentRegistry(sim).register("desk", main=main)
+        testing.monitor(sim, testing.never("desk.broke")).attach()
+        return sim
+
+    explanation = lab.explain(quiet_run(model))
+
+    _, *changes = explanation.history.filter(event="changes")["time", "detail"].rows()
+    assert 0 < len(changes) < 10
+    for time, detail in changes:
+        assert detail == f"ram.table.{time * 10:.0f}={time * 10:.0f}"
+    assert "`desk.ram`: large values were watched only near the end" in explanation.cautions[0]
 
 
 def test_a_secret_of_bytes_does_not_show_its_length():
