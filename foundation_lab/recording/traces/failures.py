@@ -177,7 +177,7 @@ def _roots_of_requests(recording: Events) -> pl.DataFrame:
 
 def _with_roots_from(known: pl.DataFrame, rows: pl.DataFrame) -> pl.DataFrame:
     places = or_null(rows_of(rows["sequence"].to_numpy(), known["sequence"].to_numpy()))
-    return rows.with_columns(known.select(*ROOT_COLUMNS).rechunk()[places])
+    return rows.with_columns([known[name].rechunk()[places] for name in ROOT_COLUMNS])
 
 
 def _may_have_inner_calls(recording: Events, failed: pl.DataFrame) -> bool:
