@@ -180,7 +180,16 @@ class AlertHistory(Result):
         )
         columns = [replace(each, is_displayed=each.name in _DISPLAYED) for each in table.columns]
         table = replace(table, columns=columns)
-        return Card(f"{headline} fired ({period}).", table, cautions=self.cautions)
+        return Card(f"{headline} fired ({period}).", table, self._basis, self.cautions)
+
+    @property
+    def _basis(self) -> list[str]:
+        """What evaluated the rules over series, if there are any."""
+        if self.server:
+            return [f"evaluated on {self.server}"]
+        if all(rule.patterns for rule in self.rules):
+            return []
+        return [f"evaluated with Prometheus {self.prometheus} semantics"]
 
     def _chart(self) -> Chart:
         from foundation_lab.alerting.charts import alert_history  # noqa: PLC0415  (loads polars)

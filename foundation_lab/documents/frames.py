@@ -24,7 +24,7 @@ from foundation_lab.documents import html
 from foundation_lab.documents.blocks import Paragraph
 from foundation_lab.documents.table import MOST_ROWS, Column, Table
 from foundation_lab.prose import Note
-from foundation_lab.recording.dataframes import is_pandas, to_polars, with_all_facts_of
+from foundation_lab.recording.dataframes import is_pandas, with_all_facts_of
 from foundation_lab.units.formatting import joined
 from foundation_lab.units.values import COUNT, NUMBER, PER_SECOND, SECONDS, SHARE, TIME, Formatter
 
@@ -58,8 +58,8 @@ class Caption(Protocol):
     def write(self) -> Formatter:
         """Formats the values."""
 
-    def blocks_of(self, frame: pl.DataFrame, most_rows: int) -> Sequence[Block]:
-        """Return the result as a notebook or a report shows it."""
+    def blocks_of(self, result: Any, most_rows: int) -> Sequence[Block]:
+        """Return a frame of polars or pandas as a notebook or a report shows it."""
 
     def around(self, table: str) -> str:
         """Return the text of the result as `print` shows it."""
@@ -236,10 +236,10 @@ def origin_of(frame: object) -> Origin | None:
     return frame._origin if isinstance(frame, ResultFrame) else None
 
 
-def blocks_of(frame: object, most_rows: int) -> Sequence[Block]:
+def blocks_of(frame: Any, most_rows: int) -> Sequence[Block]:
     """Return a result with its caption, a selection with its units, and else nothing."""
     source = caption_of(frame) or origin_of(frame)
-    return [] if source is None else source.blocks_of(to_polars(frame), most_rows)
+    return [] if source is None else source.blocks_of(frame, most_rows)
 
 
 def _attach(frame: Any, caption: Caption) -> None:
@@ -254,7 +254,7 @@ def _attach(frame: Any, caption: Caption) -> None:
     def for_notebook(**_: object) -> dict[str, str]:
         if if_unchanged() is None:
             return {}
-        page = html.for_notebook(caption.blocks_of(to_polars(computed), MOST_ROWS))
+        page = html.for_notebook(caption.blocks_of(computed, MOST_ROWS))
         return {"text/plain": caption.around(repr(computed)), "text/html": page}
 
     vars(frame).update(_about=if_unchanged, _repr_mimebundle_=for_notebook)

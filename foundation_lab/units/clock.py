@@ -76,7 +76,7 @@ class Clock:
         Raises:
             ValueError: There is no wall-clock time.
         """
-        return self.origin("a date") + timedelta(seconds=seconds)
+        return self.origin("a date") + timedelta(seconds=float(seconds))
 
     def text(self, seconds: float, *, date: bool = False) -> str:
         """Return a time for readers: ``12:05:00``, or ``300 s`` without wall-clock time.

@@ -6,6 +6,7 @@ import pytest
 from polars.testing import assert_frame_equal
 
 from foundation_lab import lab
+from foundation_lab.recording.in_code import Code
 from foundation_lab.recording.traces.attribute_names import key_in
 from foundation_lab.reporting.views.filters import filters_of
 from tests.formats import span_writers as write
@@ -119,7 +120,7 @@ def test_attribute_has_two_names_and_answers_use_one(writer, above, tmp_path):
     for shown in (
         recording,
         lab.investigate(recording),
-        filters_of(recording, recording.requests),
+        filters_of(recording, recording.requests, Code("recording")),
     ):
         assert "tenant" in str(shown)
         assert heading not in str(shown)
