@@ -14,6 +14,7 @@ from foundation_lab.documents.frames import with_units
 from foundation_lab.documents.result import Result
 from foundation_lab.experiments.fault_sweep import wording
 from foundation_lab.experiments.fault_sweep.search import TOLERATED
+from foundation_lab.units.formatting import count_text
 from foundation_lab.units.values import SECONDS
 
 if TYPE_CHECKING:
@@ -145,7 +146,9 @@ class FaultSweep(Result):
 def row_of(rows: Sequence[_T], row: int) -> _T:
     """Return what stands behind a row of a frame."""
     if not -len(rows) <= index(row) < len(rows):
-        raise IndexError(f"row={row} is out of range. The frame has {len(rows)} rows.")
+        raise IndexError(
+            f"row={row} is out of range. The frame has {count_text(len(rows), 'row')}."
+        )
     return rows[row]
 
 

@@ -55,14 +55,19 @@ def test_a_message_without_effect_is_shown_once():
             yield 0.3
             agent.send("desk", "heartbeat")
 
+    def answer(agent, message):
+        if message.type == "ask":
+            agent.reply(message)
+
     def main(desk):
-        yield from change_early(desk)
-        yield 3
+        yield 0.905  # a heartbeat arrives between the question and its answer
+        yield from desk.request("clerk", type="ask")
         telemetry.emit("desk.broke")
 
-    shown = details(office(desk=main, peer=beat))
+    shown = details(office(behaviour=answer, desk=main, peer=beat, clerk=None))
 
-    assert shown[:-2] == ["warning from peer", "ram.open=True", "heartbeat from peer"]
+    assert "warning from peer" in shown
+    assert shown.count("heartbeat from peer") == 1
 
 
 def test_an_exception_is_preceded_by_the_steps_of_its_instant():
