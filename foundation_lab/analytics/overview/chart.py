@@ -51,12 +51,18 @@ def chart_of(runs: Runs, title: str) -> Chart:
             rows.append(_heat_maps(runs, kind, lanes))
             continue
         for name, pairs in runs.by_name(kind).items():
-            panels = [_panel(runs, pairs, plot, faults) for plot in KINDS[kind].plots]
+            panels = [_panel(runs, pairs, plot, faults) for plot in _plots(runs, kind)]
             rows.append(Row(name if kind == STREAM else f"{name} ({noun_of(kind)})", panels))
     write, backdrop = runs.write, runs.every[0].scope.backdrop
     time = Timeline(write.clock, runs.period, backdrop, in_model_time=write.in_model_time)
     notes = list(_notes(runs, has_heat_maps=bool(in_heat_maps)))
     return grid(title, time, rows, notes=notes)
+
+
+def _plots(runs: Runs, kind: str) -> list[Plot]:
+    """Return the panels of a row, without the error rate if no stream records its failures."""
+    has_outcomes = any(label.has_outcomes for label in runs.labels)
+    return [plot for plot in KINDS[kind].plots if has_outcomes or "error_rate" not in plot.lines]
 
 
 def _kinds_in_heat_maps(runs: Runs) -> set[str]:
@@ -157,7 +163,7 @@ def _heat_maps(runs: Runs, kind: str, lanes: Sequence[Lane]) -> Row:
     names = [f"{one.name} · {run.label}" if runs.are_several else one.name for run, one in pairs]
     edges = np.append(first + runs.windows.length * np.arange(runs.window_count), last)
     panels = []
-    for plot in KINDS[kind].plots:
+    for plot in _plots(runs, kind):
         for metric, title in plot.lines.items():
             values, texts, requests = [], [], []
             for run, track in pairs:

@@ -146,6 +146,21 @@ def test_a_panel_without_values_has_no_scale():
     assert (load.y.is_labelled, latency.y.is_labelled) == (True, False)
 
 
+def test_work_without_outcomes_has_no_panel_for_its_error_rate():
+    def model(seed=1):
+        env = simpy.Environment()
+
+        def visit():
+            yield env.timeout(2)
+
+        for _ in range(3):
+            env.process(visit())
+        return env
+
+    (cells,) = rows(lab.overview(lab.run(model, until=5))).values()
+    assert [cell.title for cell in cells] == ["load", "p99 and p50", "mean in flight"]
+
+
 def test_windows_with_unfinished_work_are_marked():
     found = lab.overview(of_durations([*[5] * 10], until=10.5), window=2)
     (unfinished,) = marks(rows(found)["web"][2], Points)
