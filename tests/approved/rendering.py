@@ -7,6 +7,7 @@ from collections.abc import Iterator
 
 import numpy as np
 import polars as pl
+from bs4 import BeautifulSoup
 
 from foundation_lab.reporting.plotting import plot
 
@@ -14,17 +15,19 @@ MAX_ITEMS = 4
 """Longer sequences are summarised."""
 
 OMITTED_FIELDS = {"colour", "dash", "edge", "in_legend", "marker", "outline", "upward", "width"}
-"""The fields of a chart that only affect its style."""
+OMITTED_FIELDS |= {"requests", "shows_values", "texts"}
+"""The fields of a chart that only affect its style or its tooltips."""
+
+_LEFT_OUT = "head, nav, style, script, svg, .fl-view, #again, .appendix + p"
 
 
 def page_lines(page: str) -> list[str]:
     """Return one line per paragraph or table row, omitting figures and a report's versions."""
-    page = page.partition('<section id="again">')[0]
-    page = re.sub(r'(?s)<div class="keys">.*?(?=<p class="soft">)', "", page)  # an overview's grid
-    page = re.sub(r"(?s)<section\b.*?</section>", _without_timeline, page)
-    page = re.sub(r"(?s)<(head|nav|style|script|svg)\b.*?</\1>", "", page)
+    soup = BeautifulSoup(page, "html.parser")
+    for part in soup.select(_LEFT_OUT):
+        part.extract()
+    page = str(soup)
     page = re.sub(r"</t[dh]>", " | ", page)
-    page = re.sub(r"</div>\s*<div\b[^>]*>(?=[^<]{,20}</div>)", " ", page)  # a value and its label
     blocks = re.split(r"</(?:p|div|tr|li|dd|h\d|summary)>", page)
     texts = (html.unescape(re.sub(r"<[^>]+>", " ", block)) for block in blocks)
     return [" ".join(text.split()).removesuffix(" |") for text in texts if text.strip()]
@@ -44,12 +47,6 @@ def result_lines(result) -> Iterator[str]:
     yield f"chart: {chart.title} | {chart.subtitle}"
     for part in (*chart.marks, *chart.guides):
         yield f"- {_summary(part)}"
-
-
-def _without_timeline(section: re.Match[str]) -> str:
-    """Reduce a zoomable figure or the request explorer to its heading; the rest is labels."""
-    heading, end, body = section[0].partition("</h2>")
-    return heading + end if "zoom out" in body or "Request explorer" in heading else section[0]
 
 
 def _without_later_rows(page: str) -> str:
