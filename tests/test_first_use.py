@@ -73,6 +73,22 @@ def test_a_custom_service_avoids_the_kind_of_a_service_that_was_not_imported():
     assert output.strip() == "custom_cache"
 
 
+UNSTARTED = """
+import foundation_lab as fl
+
+def test_it(sim):
+    fl.Backend(sim, "db")
+    fl.Queue(sim, "jobs").publish("job")
+"""
+
+
+def test_an_unstarted_call_is_found_in_a_service_that_the_test_imports_late(tmp_path):
+    (tmp_path / "test_late.py").write_text(UNSTARTED, encoding="utf-8")
+    command = [sys.executable, "-m", "pytest", "-q", "test_late.py"]
+    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)
+    assert "UnstartedCall" in done.stdout
+
+
 def explain_a_typo():
     text = "name: small\nhorizon: 1\nservices:\n  db: {kind: backend, concurency: 2}"
     with pytest.raises(InvalidFile, match="Did you mean 'concurrency'"):
