@@ -77,7 +77,7 @@ UNSTARTED = """
 import foundation_lab as fl
 
 def test_it(sim):
-    fl.Backend(sim, "db")
+    fl.Backend(sim, "db", service_time=1)
     fl.Queue(sim, "jobs").publish("job")
 """
 
