@@ -89,6 +89,25 @@ def test_an_unstarted_call_is_found_in_a_service_that_the_test_imports_late(tmp_
     assert "UnstartedCall" in done.stdout
 
 
+FIRST_RUN = """
+import foundation_lab as fl
+
+def model(seed=1):
+    sim = fl.Simulation(seed)
+    fl.Queue(sim, "jobs").publish("job")
+    return sim
+
+print(*(defect.kind for defect in fl.lab.run(model, until=1).facts.defects))
+"""
+
+
+def test_an_unstarted_call_is_found_in_the_run_that_first_imports_its_service(tmp_path):
+    (tmp_path / "first.py").write_text(FIRST_RUN, encoding="utf-8")
+    command = [sys.executable, "first.py"]
+    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=True)
+    assert done.stdout.split() == ["unstarted"]
+
+
 def explain_a_typo():
     text = "name: small\nhorizon: 1\nservices:\n  db: {kind: backend, concurency: 2}"
     with pytest.raises(InvalidFile, match="Did you mean 'concurrency'"):

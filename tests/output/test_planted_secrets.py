@@ -49,6 +49,10 @@ SESSIONS = {
     "fault sweep": [
         f"fault-sweep {SHOP} {FEW} {LIMIT} --set bug={bug}" for bug in ("build", "run", "task")
     ],
+    "schedules": [
+        f"fault-sweep {SHOP} --workers 0 --schedules 2 --set bug={bug}"
+        for bug in ("run", "task", "invariant")
+    ],
     "rerun": [
         f"run {SHOP} --set bug=own_run --out saved",
         "reproduce saved --model careless.py:shop",

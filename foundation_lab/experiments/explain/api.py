@@ -191,7 +191,8 @@ def _replayed(
         advice = "draw random numbers from `sim.stream(name)`, and create all state in the function"
         return Note("its rerun has other events", advice)
     if not problem.events:  # up to 0.10.0, a recording did not name them
-        problem = again[0]
+        # The rerun's own text is not taken, since it still has the model's secrets.
+        problem = problem._replace(time=again[0].time, events=again[0].events)
 
     faults, needed = list(watcher.faults.values()), None
     if not watcher.has_missed_faults:

@@ -16,7 +16,6 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import msgspec
 
-import foundation_lab
 from foundation_lab.distributions.from_scipy import is_scipy
 from foundation_lab.experiments.arguments import scalar, secrets_in
 from foundation_lab.faults import Fault
@@ -156,7 +155,7 @@ def _is_in_scipy(value: Any) -> bool:
 
 def _public_maker(value: msgspec.Struct, fields: Mapping[str, object]) -> object:
     """Return the function that makes one of our values, as `exponential` does, or its class."""
-    function = getattr(foundation_lab, type(value).__name__.lower(), None)
+    function = getattr(sys.modules[_PACKAGE], type(value).__name__.lower(), None)
     try:
         if callable(function) and function(**fields) == value:
             return function

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import gc
 from collections import deque
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from functools import partial
 from itertools import islice
 from types import CellType, CoroutineType, FunctionType, GeneratorType, MethodType, ModuleType
@@ -23,6 +23,8 @@ _PARTS_OF_A_MODEL: Final = tuple(
     f"{PRODUCT}.{part}"
     for part in ("agents", "faults", "services", "simulation", "testing.exploring", "workloads")
 )
+
+_WITH_LAZY_SERVICES: Final = (PRODUCT, f"{PRODUCT}.services")
 
 _ITEMS_AT_EACH_END: Final = 32
 """Only the first and last items of a long collection are searched. Such a collection holds data, or
@@ -80,14 +82,28 @@ class UserCode:
         if not self._is_own(namespace.get("__name__")):
             return held
         self.functions.append(function)
-        names = (name for code in with_inner_code(function.__code__) for name in code.co_names)
-        return [*held, *map(namespace.get, names)]
+        names = [name for code in with_inner_code(function.__code__) for name in code.co_names]
+        used = list(map(namespace.get, names))
+        _load_lazy_names(used, names)
+        return [*held, *used]
 
     def _members_of(self, owner: type | ModuleType) -> Iterable[object]:
         if not self._is_own(owner.__module__ if isinstance(owner, type) else owner.__name__):
             return ()
         self.owners.append(owner)
         return [*vars(owner).values(), *(owner.__bases__ if isinstance(owner, type) else ())]
+
+
+def _load_lazy_names(values: Iterable[object], names: Collection[str]) -> None:
+    """Import the classes that code such as ``fl.Queue`` would import only when it runs.
+
+    Otherwise the calls of their methods would be watched only from a process's second run on.
+    """
+    for value in values:
+        if type(value) is ModuleType and value.__name__ in _WITH_LAZY_SERVICES:
+            for name in sorted({*names} & {*value.__all__}):
+                if name[0].isupper():
+                    getattr(value, name)
 
 
 def _ends_of(items: Any) -> list[object]:
