@@ -19,6 +19,9 @@ if TYPE_CHECKING:
 
 Span: TypeAlias = tuple[int, int]
 
+Measure: TypeAlias = Callable[[Sequence[Span]], Sequence[float]]
+"""Returns a metric for each of some ranges of windows."""
+
 OUTLIER: Final = 3
 """An outlier exceeds the fitted shape, or the 90th percentile of the windows, by this factor."""
 
@@ -65,9 +68,7 @@ class Change(NamedTuple):
         return self.fit.p_value if self.fit else 1.0
 
 
-def raised_ending(
-    windows: Windows, floors: Numbers, measure: Callable[[Span], float]
-) -> Change | None:
+def raised_ending(windows: Windows, floors: Numbers, measure: Measure) -> Change | None:
     """Return an untested step if the final windows are elevated and never recover.
 
     They count as elevated if they are all outliers, or if they cover at least half of the run and
@@ -85,7 +86,7 @@ def raised_ending(
         return None
     span = known[raised[0]], known[-1] + 1
     start, end = windows.edges[list(span)].tolist()
-    baseline, value = measure((0, span[0])), measure(span)
+    baseline, value = measure([(0, span[0]), span])
     return Change(Shape.STEP, start, end, baseline, value) if value > baseline else None
 
 
@@ -103,10 +104,10 @@ def _raised_from(
     return list(compress(firsts, least[firsts] > factor * usual))
 
 
-def change_of(fit: Fit | None, windows: Windows, measure: Callable[[Span], float]) -> Change:
-    """Convert a fit to a `Change`. `measure` returns the metric for a range of windows."""
+def change_of(fit: Fit | None, windows: Windows, measure: Measure) -> Change:
+    """Convert a fit to a `Change`."""
     if fit is None:
-        level = measure((0, WINDOWS))
+        (level,) = measure([(0, WINDOWS)])
         return Change(Shape.FLAT, windows.edges[0], windows.edges[-1], level, level)
     known = np.flatnonzero(np.isfinite(fit.curve))
     curve, values, count = fit.curve[known], windows.values[known], len(known)
@@ -131,7 +132,7 @@ def change_of(fit: Fit | None, windows: Windows, measure: Callable[[Span], float
         before = max(calm, key=lambda span: min(span[1] - span[0], SHORTEST))
 
     before, during, after = ((known[i], known[j - 1] + 1) for i, j in (before, during, after))
-    baseline, value = measure(before), measure(after)
+    baseline, value = measure([before, after])
     if not sign * (value - baseline) > 0:  # the measured values contradict the fit
         return change_of(None, windows, measure)
     start, end = windows.edges[list(during)].tolist()

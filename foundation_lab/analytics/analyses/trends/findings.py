@@ -8,7 +8,13 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 import numpy as np
 
-from foundation_lab.analytics.analyses.trends.change import OUTLIER, Change, Windows, change_of
+from foundation_lab.analytics.analyses.trends.change import (
+    OUTLIER,
+    Change,
+    Span,
+    Windows,
+    change_of,
+)
 from foundation_lab.analytics.analyses.trends.episodes import unfitted, with_own_heights
 from foundation_lab.analytics.analyses.trends.fitting import (
     CLEAR,
@@ -302,7 +308,7 @@ def _tested(group: int, seeds: Sequence[History], metric: str, confidence: float
         return found(tracks[0].change, tracks[0].change.p_value if has_enough else None)
 
     fit = fit_shape(signal.without(np.isnan(windows.values + windows.times)))
-    common = change_of(fit, windows, partial(pooled, seeds, metric))
+    common = change_of(fit, windows, partial(_pooled_in, seeds, metric))
     p_value = common.p_value
     if fit and abs(np.sign(fit.effects).sum()) < len(fit.effects):  # the seeds disagree
         p_value = max(p_value, mean_effect(fit.effects, confidence).p_value or 0)
@@ -314,6 +320,10 @@ def _tested(group: int, seeds: Sequence[History], metric: str, confidence: float
         if chance <= max(p_value, CLEAR):
             return found(typical, chance, len(alike))
     return found(common, p_value if has_enough else None)
+
+
+def _pooled_in(seeds: Sequence[History], metric: str, spans: Sequence[Span]) -> list[float]:
+    return [pooled(seeds, metric, span) for span in spans]
 
 
 def _mean(rows: Sequence[Numbers]) -> Numbers:
@@ -364,7 +374,7 @@ def _by_ending(found: Finding) -> Finding:
         typical = sorted(endings, key=lambda ending: ending.value)[len(endings) // 2]
         affected = len(endings) if len(seeds) > 1 else 0
         return found._replace(change=typical, affected=affected, outcome=Outcome.UNDECIDED)
-    flat = change_of(None, found.windows, partial(pooled, seeds, metric))
+    flat = change_of(None, found.windows, partial(_pooled_in, seeds, metric))
     may_hide_rise = 2 * sum(seed.backlog is not Backlog.NONE for seed in seeds) > len(seeds)
     outcome = Outcome.UNDECIDED if may_hide_rise else Outcome.NOT_FOUND
     return found._replace(change=flat, affected=0, outcome=outcome)

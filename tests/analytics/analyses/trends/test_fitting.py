@@ -38,7 +38,7 @@ def test_a_window_has_the_mean_of_its_seeds_unless_most_lack_it():
 def test_an_exact_shape_is_reproduced(values, expected):
     found, windows = fit(values), Windows(np.arange(41.0), MIDDLES, values)
     assert found.levels == pytest.approx(values)
-    change = change_of(found, windows, lambda span: values[slice(*span)].mean())
+    change = change_of(found, windows, lambda spans: [values[a:b].mean() for a, b in spans])
     assert change[:7] == pytest.approx(expected)
 
 
