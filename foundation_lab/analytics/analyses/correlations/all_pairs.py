@@ -11,8 +11,8 @@ import polars as pl
 from foundation_lab.analytics.analyses.correlations.best_lags import best_lags
 from foundation_lab.analytics.analyses.correlations.compared_series import Compared
 from foundation_lab.analytics.analyses.correlations.correlation_significance import (
-    clear_lags,
-    p_values,
+    SIGNIFICANT,
+    Significance,
 )
 from foundation_lab.analytics.analyses.correlations.evidence import Evidence, Series
 from foundation_lab.analytics.analyses.correlations.pairs import PAIRS, table_of_pairs
@@ -55,13 +55,14 @@ def _all_pairs(compared: Compared, max_lag: float | None) -> pl.DataFrame:
         return pl.DataFrame(schema=PAIRS)
     found = best_lags(values, steps)
     tried = (2 * steps + 1) * len(found.correlation)
-    chances = p_values(values, found.pairs, found.correlation, found.windows, tried)
+    test = Significance(values)
+    chances = test.p_values(found.pairs, found.correlation, found.windows, tried)
     pairs = table_of_pairs(
         names,
         found,
         compared.window,
         p_value=chances,
-        is_lag_clear=clear_lags(values, found, chances),
+        is_lag_clear=test.better_lags(found) & (chances < SIGNIFICANT),
         is_repeat=np.abs(found.unshifted) >= _EXACT,
     )
     by_strength = ["p_value", pl.col("correlation").abs()]

@@ -5,7 +5,7 @@ can be far too confident, for three reasons:
 
 1. Windows are not independent. If both series are autoregressive with a coefficient of 0.8, the
    variance of r grows by (1 + 0.64) / (1 - 0.64) = 4.6 (Bartlett's formula). The 100 windows are
-   then worth only 22, and p = 0.065. `_effective_shares` estimates this ratio from the data.
+   then worth only 22, and p = 0.065. `effective_shares` estimates this ratio from the data.
 2. Values are not normal. Two series that are zero except for one shared spike have r = 1, yet their
    spikes coincide in 1 of 100 random orders. `_permuted` handles such pairs.
 3. The pair was the best of many. After trying 3 pairs at 5 lags each, `p_values` multiplies p by 15
@@ -15,6 +15,7 @@ can be far too confident, for three reasons:
 from __future__ import annotations
 
 from collections.abc import Iterator
+from functools import cached_property
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 import numpy as np
@@ -81,52 +82,82 @@ class Pairs(NamedTuple):
                 yield block, now[both].reshape(-1, count), later[both].reshape(-1, count)
 
 
-def p_values(
-    values: Numbers, pairs: Pairs, correlations: Numbers, counts: Numbers, tried: int
-) -> Numbers:
-    """Return the p-value of each correlation, times the number of those that were tried.
+class Significance:
+    """Tests pairs of rows of a matrix. What it learns about a single row serves all tests.
 
-    Student's test holds if one of the two series is about normal. Other pairs get a permutation
-    test, of the ranks, which show a relation of the usual values, and of the innovations (what the
-    previous value does not predict), which show common spikes and steps.
-
-    Args:
+    Attributes:
         values: One series in each row, with NaN for missing values.
-        pairs: The series and lags to test.
-        correlations: The correlation of each pair; NaN gives NaN.
-        counts: The number of values that each correlation is based on.
-        tried: The number of lags times the number of pairs.
     """
-    is_normal = np.array([is_about_normal(row[np.isfinite(row)]) for row in values])
-    chances = _student(correlations**2, counts * _effective_shares(values, pairs))
-    is_skewed = ~(is_normal[pairs.first] | is_normal[pairs.second] | np.isnan(correlations))
-    if is_skewed.any():
-        skewed = Pairs(*(each[is_skewed] for each in pairs))
-        views = [np.array([view(row) for row in values]) for view in (ranked, _innovations)]
-        lowest = np.ones(len(skewed.lag))
-        for view in views:
-            lowest = _permuted(view, skewed, tried, lowest)
-        # Among many lags, neither test gets its own best one, which makes up for using two.
-        chances[is_skewed] = lowest * (len(views) if tried == len(correlations) else 1)
-    return np.asarray(np.minimum(tried * chances, 1))
 
+    def __init__(self, values: Numbers) -> None:
+        self.values = values
 
-def clear_lags(values: Numbers, found: Lagged, chances: Numbers) -> Numbers:
-    """Return for each pair whether its best lag is significant, and clearly better than none.
+    def p_values(self, pairs: Pairs, correlations: Numbers, counts: Numbers, tried: int) -> Numbers:
+        """Return the p-value of each correlation, times the number of those that were tried.
 
-    Smooth series correlate about as much at neighbouring lags, so chance picks the best one. The
-    two correlations are compared by Fisher's z. That test is too strict for a weak correlation,
-    whose lag is also clear if less than half of it remains without the lag (a rule of thumb).
-    """
-    strength = np.abs(found.correlation)
-    without_lag = np.nan_to_num(found.unshifted) * np.sign(found.correlation)
-    gain = np.arctanh(strength.clip(max=1 - 1e-12)) - np.arctanh(without_lag.clip(0, 1 - 1e-12))
-    sizes = found.windows * _effective_shares(values, found.pairs)
-    # Fisher's z = arctanh(r) has variance 1 / (n - 3), and a difference of two has twice that.
-    is_better = (gain * np.sqrt((sizes - 3).clip(0) / 2) > _CLEAR_SCORE) | (
-        without_lag < strength / 2
-    )
-    return np.asarray((found.pairs.lag != 0) & (chances < SIGNIFICANT) & is_better)
+        Student's test holds if one of the two series is about normal. Other pairs get a permutation
+        test, of the ranks, which show a relation of the usual values, and of the innovations (what
+        the previous value does not predict), which show common spikes and steps.
+
+        Args:
+            pairs: The series and lags to test.
+            correlations: The correlation of each pair; NaN gives NaN.
+            counts: The number of values that each correlation is based on.
+            tried: The number of lags times the number of pairs.
+        """
+        is_normal = self._is_normal
+        chances = _student(correlations**2, counts * self.effective_shares(pairs))
+        is_skewed = ~(is_normal[pairs.first] | is_normal[pairs.second] | np.isnan(correlations))
+        if is_skewed.any():
+            skewed = Pairs(*(each[is_skewed] for each in pairs))
+            lowest = np.ones(len(skewed.lag))
+            for view in self._views:
+                lowest = _permuted(view, skewed, tried, lowest)
+            # Among many lags, neither test gets its own best one, which makes up for using two.
+            chances[is_skewed] = lowest * (len(self._views) if tried == len(correlations) else 1)
+        return np.asarray(np.minimum(tried * chances, 1))
+
+    def better_lags(self, found: Lagged) -> Numbers:
+        """Return for each pair whether its best lag is clearly better than none.
+
+        Smooth series correlate about as much at neighbouring lags, so chance picks the best one.
+        The two correlations are compared by Fisher's z. That test is too strict for a weak
+        correlation, whose lag is also better if less than half of it remains without the lag (a
+        rule of thumb). A lag is *clear* if it is both better and significant.
+        """
+        strength = np.abs(found.correlation)
+        without_lag = np.nan_to_num(found.unshifted) * np.sign(found.correlation)
+        gain = np.arctanh(strength.clip(max=1 - 1e-12)) - np.arctanh(without_lag.clip(0, 1 - 1e-12))
+        sizes = found.windows * self.effective_shares(found.pairs)
+        # Fisher's z = arctanh(r) has variance 1 / (n - 3), and a difference of two has twice that.
+        is_better = (gain * np.sqrt((sizes - 3).clip(0) / 2) > _CLEAR_SCORE) | (
+            without_lag < strength / 2
+        )
+        return np.asarray((found.pairs.lag != 0) & is_better)
+
+    def effective_shares(self, pairs: Pairs) -> Numbers:
+        """Return the effective sample size of each pair, as a share of its length."""
+        return np.asarray(1 / self._inflations[pairs.first, pairs.second])
+
+    @cached_property
+    def _inflations(self) -> Numbers:
+        return inflations_of_correlations(self._centred)
+
+    @cached_property
+    def _centred(self) -> Numbers:
+        return np.array([deviations(row) for row in self.values])
+
+    @cached_property
+    def _is_normal(self) -> Numbers:
+        return np.array([is_about_normal(row[np.isfinite(row)]) for row in self.values])
+
+    @cached_property
+    def _views(self) -> list[Significance]:
+        """The ranks and the innovations of each series."""
+        ranks = np.array([ranked(row) for row in self.values])
+        surprises = np.array([_innovations(row) for row in self._centred])
+        surprises[~np.isfinite(self.values)] = np.nan
+        return [Significance(ranks), Significance(surprises)]
 
 
 def deviations(values: Numbers) -> Numbers:
@@ -147,23 +178,15 @@ def varies(values: Numbers) -> bool:
     return bool(values.max() / unit - values.min() / unit > RELATIVE_ROUNDING)
 
 
-def _innovations(values: Numbers) -> Numbers:
-    """Return the residuals of a first-order autoregression."""
-    centred = deviations(values)
-    residuals = innovations(centred, neighbour_correlation(centred))
-    return np.where(np.isfinite(values), np.append(np.nan, residuals), np.nan)
+def _innovations(centred: Numbers) -> Numbers:
+    """Return the residuals of a first-order autoregression. The first value has none."""
+    return np.append(np.nan, innovations(centred, neighbour_correlation(centred)))
 
 
-def _effective_shares(values: Numbers, pairs: Pairs) -> Numbers:
-    """Return the effective sample size of each pair, as a share of its length."""
-    inflations = inflations_of_correlations(np.array([deviations(row) for row in values]))
-    return np.asarray(1 / inflations[pairs.first, pairs.second])
-
-
-def _permuted(values: Numbers, pairs: Pairs, tried: int, known: Numbers) -> Numbers:
+def _permuted(view: Significance, pairs: Pairs, tried: int, known: Numbers) -> Numbers:
     """Return the p-values of equally unlikely normal correlations, where below the `known` ones."""
-    shares, chances = _effective_shares(values, pairs), known.copy()
-    for block, now, later in pairs.aligned(values):
+    shares, chances = view.effective_shares(pairs), known.copy()
+    for block, now, later in pairs.aligned(view.values):
         first, second, count = without_mean(now), without_mean(later), now.shape[1]
         scale = np.vecdot(first, first) * np.vecdot(second, second)
         squared = np.minimum(np.vecdot(first, second) ** 2 / np.where(scale > 0, scale, 1.0), 1.0)

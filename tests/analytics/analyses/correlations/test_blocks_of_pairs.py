@@ -5,7 +5,10 @@ import pytest
 from scipy import optimize, stats
 
 from foundation_lab.analytics.analyses.correlations import correlation_significance
-from foundation_lab.analytics.analyses.correlations.correlation_significance import Pairs
+from foundation_lab.analytics.analyses.correlations.correlation_significance import (
+    Pairs,
+    Significance,
+)
 from foundation_lab.analytics.stats.permutations import evidence_by_row
 
 
@@ -58,8 +61,8 @@ def test_the_evidence_is_the_maximum_that_a_general_optimiser_finds(share, sign)
 def test_independent_normal_values_get_pearsons_p_value_times_the_trials(tried):
     values = np.array([[1.0, 2, 3, 4, 5, 6], [1, 4, 2, 5, 3, 6]])
     correlation, p_value = stats.pearsonr(*values)
-    found = correlation_significance.p_values(
-        values, Pairs(*np.array([[0], [1], [0]])), np.array([correlation]), np.array([6]), tried
+    found = Significance(values).p_values(
+        Pairs(*np.array([[0], [1], [0]])), np.array([correlation]), np.array([6]), tried
     )
     assert found == pytest.approx([min(tried * p_value, 1)])
 
@@ -67,11 +70,9 @@ def test_independent_normal_values_get_pearsons_p_value_times_the_trials(tried):
 def test_skewed_values_pay_for_two_tests_unless_several_lags_were_tried():
     values = np.random.default_rng(1).exponential(size=(2, 60)).cumsum(axis=0) ** 2
     arguments = Pairs(*np.array([[0], [1], [0]])), np.corrcoef(values)[0, 1:], np.array([60])
-    one, six = (correlation_significance.p_values(values, *arguments, tried) for tried in (1, 6))
+    one, six = (Significance(values).p_values(*arguments, tried) for tried in (1, 6))
     assert six / one == pytest.approx([6 / 2])
-    assert correlation_significance.p_values(values / 1e6, *arguments, 1) / one == pytest.approx(
-        [1]
-    )
+    assert Significance(values / 1e6).p_values(*arguments, 1) / one == pytest.approx([1])
 
 
 def test_no_pairs_give_no_block():
@@ -82,7 +83,7 @@ def test_each_skewed_pair_has_its_own_p_value():
     one, noise, other = np.random.default_rng(1).exponential(size=(3, 60)) ** 2
     values = np.array([one, one + noise, other])
     pairs = Pairs(*np.array([[0, 0], [1, 2], [0, 0]]))
-    related, unrelated = correlation_significance.p_values(
-        values, pairs, np.corrcoef(values)[0, 1:], np.full(2, 60), 2
+    related, unrelated = Significance(values).p_values(
+        pairs, np.corrcoef(values)[0, 1:], np.full(2, 60), 2
     )
     assert related < 0.01 < unrelated
