@@ -189,6 +189,12 @@ class Pair:
         return not self.before.equals(self.after)
 
     @cached_property
+    def has_same_arrivals(self) -> bool:
+        """Whether work began at the same times in both runs, as it does in an open workload."""
+        is_same_period = self.horizons[0] == self.horizons[1]
+        return is_same_period and np.array_equal(self.before.start, self.after.start)
+
+    @cached_property
     def swapped(self) -> Pair:
         """The same work as it is seen from the second run."""
         whole = self.part_of and self.part_of.swapped

@@ -68,6 +68,8 @@ def is_worse(
     deviations: float | np.ndarray = DEVIATIONS,
 ) -> np.ndarray:
     """Return for each period whether a measure is worse, beyond both noise and tolerance."""
+    if measure == "rate" and pair.has_same_arrivals:
+        return np.zeros(ends.shape, dtype=bool)
     if measure == "errors" and not pair.after.failures:
         return np.zeros(ends.shape, dtype=bool)
     if measure == "errors" and not pair.whole.before.failures:

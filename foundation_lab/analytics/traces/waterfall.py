@@ -110,7 +110,7 @@ class TimeAxis:
     """The time axis of a trace. Unfinished legs last until the end of the run.
 
     Attributes:
-        begin: Its start, in the seconds of the recording. `beginning` has it in words.
+        begin: Its start, in the seconds of the recording.
         length: Its seconds.
         unit: The seconds of its unit, which is called `symbol`.
         text: Words a duration.
@@ -126,15 +126,21 @@ class TimeAxis:
             legs = [trace.whole, *trace.legs]
         self.length = max(map(self.end_of, legs)) - self.begin
         self.text: Callable[[float | None], str]
-        clock = recording.clock
+        self._recording = recording
         if has_unknown_unit(recording):
             self.symbol, self.unit, self.text = "model time", 1.0, number_text
-            self.beginning = number_text(self.begin)
-            return
-        (self.symbol, self.unit), self.text = unit_of(self.length), duration_text
-        self.beginning = moment_text(self.begin)
+        else:
+            (self.symbol, self.unit), self.text = unit_of(self.length), duration_text
+
+    @property
+    def beginning(self) -> str:
+        """Its start in words."""
+        if has_unknown_unit(self._recording):
+            return number_text(self.begin)
+        clock = self._recording.clock
         if clock.start or clock._unit:
-            self.beginning = f"{clock.text(self.begin)} {clock.zone}".rstrip()
+            return f"{clock.text(self.begin)} {clock.zone}".rstrip()
+        return moment_text(self.begin)
 
     def end_of(self, leg: Leg) -> float:
         """Return when the bar of a leg ends."""

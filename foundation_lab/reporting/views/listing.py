@@ -27,7 +27,7 @@ from foundation_lab.telemetry.event import event_text
 from foundation_lab.units.formatting import duration_text, nice_width
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Sequence
+    from collections.abc import Callable, Iterable, Sequence
 
     from foundation_lab.analytics.traces.requests import Example
     from foundation_lab.charts.drawing.scales import Numbers
@@ -142,7 +142,7 @@ def listing(
         data = {
             "requests": [summaries[row] for row in order],
             "waterfalls": waterfalls,
-            "texts": list(texts.numbers),
+            "texts": texts.numbered,
             "success": _success(recording),
         }
         if not falls or output_bytes(html, data) <= room:
@@ -206,7 +206,10 @@ def _picture(recording: Recording, example: Example | None) -> tuple[str, int]:
 
 def _waterfall(recording: Recording, example: Example) -> _Waterfall:
     trace = example.trace
-    own, longer = TimeAxis(recording, trace), TimeAxis(recording, trace, to_last_leg=True)
+    own = longer = TimeAxis(recording, trace)
+    last_end = max(leg.end for leg in trace.legs)
+    if last_end > trace.whole.end:
+        longer = TimeAxis(recording, trace, to_last_leg=True)
     axis = own if own.length else longer  # a request that only publishes takes no time
 
     def position(time: float) -> int:
@@ -228,7 +231,6 @@ def _waterfall(recording: Recording, example: Example) -> _Waterfall:
         seconds = round(event["time"] - axis.begin, 9) + 0.0  # adding 0.0 removes -0.0
         name = f"{event['service'] or ''} {event_text(event['event'])}"
         causes.append((duration_text(seconds), shortened(name, _LONGEST_EVENT)))
-    last_end = max(leg.end for leg in trace.legs)
     longer_axis: tuple[int | str, ...] = ()
     if last_end - trace.whole.end > own.length / _WHOLE:
         longer_axis = (max(position(last_end), _WHOLE), *_labels(longer))
@@ -241,14 +243,30 @@ def _labels(axis: TimeAxis) -> tuple[int | str, ...]:
     length = axis.length / axis.unit
     step = nice_width(length, _AXIS_STEPS)
     _, *ticks = multiples(0, length, step)
-    return (round(10_000 * step / length), "0", *(axis.text(tick * axis.unit) for tick in ticks))
+    return (round(10_000 * step / length), "0", *_tick_texts(axis.text, axis.unit, *ticks))
 
 
-class _Texts:
-    """Writes rows as letters, with each text replaced by its number. JSON is twice as long."""
+@lru_cache(maxsize=64)  # hundreds of requests share a few round axes
+def _tick_texts(text: Callable[[float], str], unit: float, *ticks: float) -> tuple[str, ...]:
+    return tuple(text(tick * unit) for tick in ticks)
+
+
+class _Texts(dict[int | str, str]):
+    """Writes rows as letters, with each text replaced by its number. JSON is twice as long.
+
+    It maps each value that it has seen to its letters.
+    """
 
     def __init__(self) -> None:
-        self.numbers: dict[str, int] = {}
+        self.numbered: list[str] = []
+
+    def __missing__(self, value: int | str) -> str:
+        if isinstance(value, str):
+            self[value] = _letters(len(self.numbered))
+            self.numbered.append(value)
+        else:
+            self[value] = _letters(int(value))
+        return self[value]
 
     def encoded(self, waterfall: _Waterfall, most: int) -> list[Any]:
         """Return a waterfall for the script, with at most so many calls and causes."""
@@ -262,13 +280,7 @@ class _Texts:
         ]
 
     def _row(self, values: Iterable[int | str]) -> str:
-        letters = ""
-        for value in values:
-            if isinstance(value, str):
-                letters += _letters(self.numbers.setdefault(value, len(self.numbers)))
-            else:
-                letters += _letters(int(value))
-        return letters
+        return "".join(map(self.__getitem__, values))
 
 
 @lru_cache(maxsize=4 * _WHOLE)
