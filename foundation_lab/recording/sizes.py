@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import gc
 import sys
+from itertools import repeat
 from types import ModuleType
 from typing import Final
 
@@ -28,21 +29,21 @@ def bytes_of(value: object) -> int:
     waiting = [(value, 1.0)]
     while waiting:
         part, weight = waiting.pop()
-        # Classes, functions and weak references are all callable.
-        if id(part) in seen or callable(part) or isinstance(part, ModuleType):
+        if id(part) in seen:
             continue
         seen.add(id(part))
-        if isinstance(part, pl.DataFrame):
+        if isinstance(part, np.ndarray):
+            total += weight * part.nbytes
+        elif isinstance(part, pl.DataFrame):
             total += weight * _bytes_of_columns(part, part.dtypes)
         elif isinstance(part, pl.Series):
             total += weight * _bytes_of_columns(part, [part.dtype])
-        elif isinstance(part, np.ndarray):
-            total += weight * part.nbytes
-        else:
+        # Classes, functions and weak references are all callable.
+        elif not (callable(part) or isinstance(part, ModuleType)):
             total += weight * sys.getsizeof(part)
-            inner = gc.get_referents(part)
-            step = len(inner) // _SAMPLE | 1  # odd, because a dict may list values and keys in turn
-            waiting += [(each, weight * step) for each in inner[::step]]
+            if inner := gc.get_referents(part):
+                step = len(inner) // _SAMPLE | 1  # odd: a dict may list values and keys in turn
+                waiting += zip(inner[::step], repeat(weight * step))
     return int(total)
 
 

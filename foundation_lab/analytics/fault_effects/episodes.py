@@ -52,6 +52,7 @@ from foundation_lab.analytics.fault_effects.recovery import (
     harmed_measures,
     recovery_of,
 )
+from foundation_lab.analytics.stats.short_arrays import quantiles_of
 from foundation_lab.analytics.streams.end_to_end import is_derived
 from foundation_lab.measures.items import Items
 
@@ -115,7 +116,7 @@ class Effect(NamedTuple):
         # that definition 5 % of healthy work is slow, so the usual score of 0.01 is subtracted. The
         # example's 240 slow requests score 240 * (0.2 - 0.01) = 45.6, and its 100 failures 99. Out
         # of 1,000 requests, the severities are 0.046 and 0.099.
-        slow_from = np.quantile(self.usual.elapsed, 0.95) if len(self.usual) else math.inf
+        slow_from = quantiles_of(self.usual.elapsed, [0.95])[0] if len(self.usual) else math.inf
 
         def spoilt(items: Items) -> float:
             is_lost = items.is_failed | items.is_lost

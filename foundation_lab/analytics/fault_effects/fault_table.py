@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import math
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property, partial
 from typing import Literal, TypeAlias
@@ -31,7 +31,7 @@ from foundation_lab.analytics.streams.significance import change_size
 from foundation_lab.analytics.streams.unfinished import Unfinished, unfinished_in
 from foundation_lab.measures.items import ROUNDING, Items
 from foundation_lab.measures.measure import Metrics
-from foundation_lab.measures.metrics import KEY_PERCENTILES
+from foundation_lab.measures.metrics import KEY_PERCENTILES, METRICS
 from foundation_lab.measures.open_figures import measure_for_search, nearest
 from foundation_lab.measures.study import Study
 from foundation_lab.recording.sessions.labels import noun_for
@@ -212,9 +212,16 @@ def with_recovery_of(own: FaultRow, row: FaultRow) -> FaultRow:
     return replace(row, **ending, baseline=before, metrics=after)  # type: ignore[arg-type]
 
 
-def metrics_in(work: Items, horizon: tuple[float, float], start: float, end: float) -> Metrics:
+def metrics_in(
+    work: Items,
+    horizon: tuple[float, float],
+    start: float,
+    end: float,
+    metrics: Collection[str] = METRICS,
+) -> Metrics:
     """Return the metrics of one side of a row."""
-    return measure_for_search(Study.of({"": work}, horizon), periods=[(start, end)])[0]
+    study = Study.of({"": work}, horizon)
+    return measure_for_search(study, periods=[(start, end)], metrics=metrics)[0]
 
 
 def new_streams(episodes: Sequence[Episode]) -> list[tuple[Kind, str, int]]:
@@ -254,7 +261,7 @@ def _harms_to_untested_streams(
     for group in sorted({*pooled.before.groups, *pooled.after.groups} - known):
         pair = pooled.of_group(group)
         usual, affected = whole.usual.of_group(group), whole.affected.of_group(group)
-        if harmed := grossly_worse(pooled, usual, affected):
+        if harmed := grossly_worse(pair, usual, affected):
             recovery = Recovery(whole.recovery.time if whole.harmed else None)
             yield Effect(pair, harmed, recovery, usual, affected, pooled)
         elif not whole.harmed and (back := recovery_from_lost_traffic(pair, period)):

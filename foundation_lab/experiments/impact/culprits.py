@@ -79,9 +79,9 @@ def _share_of(row: FaultRow, culprit: Effect) -> float:
     """Return the fraction of a row's main change that disappears without one fault."""
     if not row.degraded:
         return 0.0
-    pair = culprit.pair.whole
-    without = metrics_in(pair.before, pair.horizons[1], row.start, row.end)
+    pair, metric = culprit.pair.whole, leading_metric(row)
+    without = metrics_in(pair.before, pair.horizons[1], row.start, row.end, [metric])
     none, others, every = (
-        float(getattr(side, leading_metric(row))) for side in (row.baseline, without, row.metrics)
+        float(getattr(side, metric)) for side in (row.baseline, without, row.metrics)
     )
     return (every - others) / (every - none)

@@ -255,12 +255,12 @@ def _fits(
     wandering = np.array([0, *(_WANDERING[family.shape] for family, _ in chosen)])
     penalties = penalties * (1 + wandering * _CORRELATIONS[:, 0] / len(values))
     # Rows are autocorrelations and columns are curves, starting with the flat line.
-    flat, *scores = (_likelihoods(values, weights, curves, least_noise) - penalties).max(axis=0)
+    scores = (_likelihoods(values, weights, curves, least_noise) - penalties).max(axis=0)
+    flat, scores = scores[0], scores[1:]
     fits = []
     if chosen:
-        (family, curve), score = max(
-            zip(chosen, scores, strict=True), key=lambda one: round(one[1], 6)
-        )
+        best = scores.round(6).argmax()
+        (family, curve), score = chosen[best], scores[best]
         # Regress the values on the curve: pooled for `effect`, and per seed for `effects`.
         shown = np.where(np.isfinite(values), curve, np.nan)
         centred = shown - _mean_of_known(shown, axis=1)[:, None]
