@@ -109,6 +109,14 @@ class Figures:
         """Return the figures of a metric, with NaN where its bounds differ visibly."""
         return self._values[name]
 
+    def rows_between(self, first: int, last: int) -> Figures:
+        """Return some successive rows, such as those of one stream."""
+        low, high = (
+            {name: column[first:last] for name, column in side.items()}
+            for side in (self.low, self.high)
+        )
+        return Figures(self.keys[first:last], low, high, self.tally[first:last])
+
     def drawn(self, name: str) -> Numbers:
         """Return the lower bounds of a metric, with NaN where most outcomes are unknown.
 

@@ -6,7 +6,13 @@ from typing import TYPE_CHECKING, Any, Final
 
 from foundation_lab.analytics.analyses.trends import wording
 from foundation_lab.analytics.analyses.trends.findings import Finding, Trends, find_trends
-from foundation_lab.analytics.analyses.trends.history import History, Topic, history_of, replicates
+from foundation_lab.analytics.analyses.trends.history import (
+    History,
+    Subject,
+    Topic,
+    histories_of,
+    replicates,
+)
 from foundation_lab.analytics.explore.query import STREAM
 from foundation_lab.analytics.explore.result import Curve
 from foundation_lab.analytics.explore.survey import ROW_UNIT, Row
@@ -42,18 +48,13 @@ _COLUMNS: Final = {
 def examine(source: Source) -> dict[Label, History]:
     """Return the windowed metrics of each subject."""
     source.require_times()
-    histories, unfinished = {}, _unfinished_by_subject(source)
-    for subject in source.subjects:
-        label = subject.label
+    subjects, unfinished = {}, _unfinished_by_subject(source)
+    for one in source.subjects:
+        label = one.label
         topic = Topic(label.name, label.quantity, label.unit, source.scope.write)
-        histories[label] = history_of(
-            topic,
-            subject.work,
-            source.scope.period,
-            source.scope.backdrop,
-            unfinished.get(label, Unfinished()),
-        )
-    return histories
+        subjects[label] = Subject(topic, one.work, unfinished.get(label, Unfinished()))
+    histories = histories_of(list(subjects.values()), source.scope.period, source.scope.backdrop)
+    return dict(zip(subjects, histories, strict=True))
 
 
 def conclude(

@@ -8,7 +8,12 @@ import foundation_lab as fl
 from foundation_lab import lab
 from foundation_lab.analytics.analyses.trends import wording
 from foundation_lab.analytics.analyses.trends.findings import find_trends
-from foundation_lab.analytics.analyses.trends.history import Topic, history_of, replicates
+from foundation_lab.analytics.analyses.trends.history import (
+    Subject,
+    Topic,
+    histories_of,
+    replicates,
+)
 from foundation_lab.measures.items import State
 from foundation_lab.recording.dataframes import Backdrop
 from foundation_lab.reporting.plotting import plot
@@ -36,7 +41,7 @@ def requests(durations, failed=STARTS < 0, stream="web"):
 
 def of_seeds(runs, starts=STARTS, is_ok=STARTS >= 0):
     topic = Topic("web", "latency", "s")
-    seeds = [history_of(topic, as_work(starts, run, is_ok), (0, 400)) for run in runs]
+    seeds = histories_of([Subject(topic, as_work(starts, run, is_ok)) for run in runs], (0, 400))
     return find_trends([replicates(seeds, "")])
 
 
@@ -248,10 +253,8 @@ def test_high_last_window_may_be_a_step(last, outcome):
 def test_unfinished_work_matters_if_it_is_unusually_old(usual, outcome):
     is_open = STARTS >= 385
     work = as_work(STARTS, np.where(is_open, 400 - STARTS, usual), STARTS >= 0)
-    history = history_of(
-        Topic("web", "latency", "s"), work.with_state(is_open, State.IN_FLIGHT), (0, 400)
-    )
-    trends = find_trends([[history]])
+    subject = Subject(Topic("web", "latency", "s"), work.with_state(is_open, State.IN_FLIGHT))
+    trends = find_trends([histories_of([subject], (0, 400))])
     assert trends.outcome == outcome
     assert ("older than usual" in wording.headline(trends)) == (outcome == "undecided")
 
@@ -273,10 +276,10 @@ def test_fitted_line_bridges_a_spike():
 def test_change_during_a_fault_needs_less_evidence(end, shape):
     window = T.clip(max=399) // 10
     values = 100 + (-1) ** window + 1.6 * ((window >= 10) & (window < end / 10))
-    given = Topic("x", "", ""), as_work(T, values, T >= 0), (0, 400)
+    given = [Subject(Topic("x", "", ""), as_work(T, values, T >= 0))], (0, 400)
     began, ended = (100.0, "db", "1", "Latency", "", ""), (end, "db", "1")
     faults = Backdrop((0, 400), is_imported=False, injected=(began,), cleared=(ended,))
-    known, unknown = (history_of(*given, own).tracks["value"].change for own in (faults, None))
+    known, unknown = (histories_of(*given, own)[0].tracks["value"].change for own in (faults, None))
     assert known[:3] == (shape, 100, end)
     assert known.p_value < unknown.p_value / 5
 
