@@ -62,7 +62,7 @@ def test_a_report_examines_nothing_that_the_user_has_seen(run, monkeypatch):
     for analyse in ANALYSES:
         analyse(run)
     for module, name in (
-        (trends, "history_of"),
+        (trends, "histories_of"),
         (anomalies, "search_work"),
         (correlations, "_grid"),
     ):

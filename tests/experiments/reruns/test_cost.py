@@ -9,7 +9,7 @@ from tests.recording.mixed_model import mixed
 
 
 def test_percentiles_run_no_other_analysis(monkeypatch):
-    monkeypatch.delattr(trends, "history_of")
+    monkeypatch.delattr(trends, "histories_of")
     monkeypatch.delattr(correlations, "series_of_services")
     results = lab.sweep(mixed, seeds=2, until=5, workers=0)
     assert {"web", "jobs"} <= set(lab.percentiles(results).frame["stream"])

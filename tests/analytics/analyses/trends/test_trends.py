@@ -364,3 +364,17 @@ def test_a_peak_that_other_seeds_do_not_have_gets_no_caution():
     ]
     assert peak["p50"] > 2 * pl.concat(reruns)["p50"].median()
     assert not lab.trends(run).cautions
+
+
+def test_a_stream_has_the_same_history_alone_and_beside_a_backlog():
+    topic = Topic("web", "latency", "s")
+    rising = as_work(STARTS, noise() * (1 + STARTS / 200), STARTS >= 0)
+    backlog = as_work(STARTS, noise(2), STARTS >= 0).with_state(STARTS >= 350, State.DRAINING)
+    subjects = [Subject(topic, backlog), Subject(topic, rising)]
+    for subject, together in zip(subjects, histories_of(subjects, (0, 400)), strict=True):
+        (alone,) = histories_of([subject], (0, 400))
+        np.testing.assert_equal(together.tally.count, alone.tally.count)
+        for metric, track in alone.tracks.items():
+            np.testing.assert_equal(together.tracks[metric].windows.values, track.windows.values)
+            assert together.tracks[metric].overall == track.overall
+            assert together.tracks[metric].change[:5] == track.change[:5]
