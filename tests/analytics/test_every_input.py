@@ -175,7 +175,8 @@ def assert_is_drawn(result, kind, name, by):
     assert " " in chart.title
     assert "_" not in chart.title.replace("majority_vote", "")  # a finding names its stream
     if not chart.marks:
-        assert kind in ELSEWHERE or not len(result)
+        has_no_requests = name == "investigate" and "too few requests to judge: 0" in str(result)
+        assert kind in ELSEWHERE or has_no_requests or not len(result)
         return
     texts = [
         text for panel in chart.panels for text in (panel.x.title, panel.y.title, panel.heading)

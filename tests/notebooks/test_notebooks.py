@@ -188,7 +188,7 @@ def check_experiments(notebook: nbformat.NotebookNode) -> None:
     """Three slots are enough, and the function of a cell agrees with queueing theory."""
     figure, *_, found, precise = displayed(notebook)
     assert FIGURE in figure
-    assert "baseline 4" in views(notebook)[0]
+    assert "baseline 4" in views(notebook)[1]  # the sliders follow the plot
     assert "concurrency=3` is the first value" in str(found["text/plain"])
     assert [row[:2] for row in cells(precise)] == [["3", "143 ms"], ["5", "203 ms"]]
 

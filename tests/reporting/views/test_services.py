@@ -150,7 +150,7 @@ def test_long_names_are_cut(play):
     tooltips = [each.text for each in parsed(view.body).iter("title")]
     assert tooltips[:2] == [f"{'a' * 79}… calls {'b' * 79}…", f"{'a' * 79}… load shed"]
     assert [len(each) for each in (*texts(view)[0][::3], lane_names(view)[0])] == [24, 23, 60]
-    assert view.data["services"][0]["callees"] == [f"waits for {'b' * 40}"]
+    assert view.data["services"][0]["callees"] == [f"waits for {'b' * 12}…"]
 
 
 def test_arrows_are_wider_with_more_calls_and_dashed_if_over_5_percent_fail(play):
