@@ -24,6 +24,7 @@ from row import Row
 from timing import Times
 
 SIDES = ("ours", "by_hand")
+MEMORY_BAR = 2.0
 
 
 class Case(NamedTuple):
@@ -31,14 +32,18 @@ class Case(NamedTuple):
 
     scale: int
     clients: int
-    bars: tuple[float | None, float]
+    bars: tuple[float, float]
 
 
-CASES = (Case(1, 1, (1.6, 1.45)), Case(10, 1, (None, 0.72)), Case(1, 12, (None, 2.6)))
+CASES = (Case(1, 1, (1.4, 1.0)), Case(10, 1, (0.8, 0.6)), Case(1, 12, (1.8, 2.0)))
 
 REASON = (
     "The simulations take a third of the script's time. The rest goes to tests and analyses that "
-    "the script lacks, of which none takes a tenth of the study."
+    "the script lacks, of which none takes a tenth of the study. Each stream has its own."
+)
+MEMORY_REASON = (
+    "Both runs keep every event, and the comparison adds their journeys and calls. The script "
+    "keeps one row for each request and call."
 )
 
 
@@ -63,6 +68,8 @@ def measure(rounds: int, size: int) -> list[Row]:
         ours=ours,
         theirs=theirs,
         beside="by hand",
+        at_least=1 / MEMORY_BAR,
+        reason=MEMORY_REASON,
     )
     return [*rows, memory]
 
@@ -84,7 +91,7 @@ def _times(case: Case, rounds: int, requests: int) -> list[Row]:
                 theirs=cpu["by_hand"],
                 spread=cpu.spread(*SIDES),
                 beside="by hand",
-                at_least=bar and 1 / bar,
+                at_least=1 / bar,
                 reason=REASON,
             )
         )

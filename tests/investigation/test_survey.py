@@ -74,7 +74,7 @@ def test_a_healthy_recording_has_no_period():
 
 def test_the_report_names_the_cause_and_counts_all_requests():
     page = render(shop(INCIDENT))
-    assert "points mostly to db" in page
+    assert "The cause is probably db" in page
     assert read_table(page, "overview")[0]["count"] == f"{TRACES:,}"
 
 
