@@ -25,6 +25,11 @@ if TYPE_CHECKING:
 
 MANY = 48
 
+REASON = (
+    "Each stream has its own trend fit, anomaly search and fault test, and its own slowest "
+    "requests to trace. None of these takes a fifth of a report."
+)
+
 
 def report(run: lab.Recording) -> None:
     with TemporaryDirectory() as folder:
@@ -59,6 +64,7 @@ def measure(rounds: int, size: int) -> list[Row]:
                 spread=cpu.spread("many", "one"),
                 beside="one client",
                 at_least=1 / bar,
+                reason=REASON,
                 note=f"{size:,} requests",
             )
         )

@@ -44,3 +44,16 @@ def shop(seed: int = 1, seconds: float = 20, slots: int = 6) -> fl.Simulation:
     fl.inject(sim, db, fl.ErrorRate(rate=0.5, start=0.6 * seconds, duration=0.1 * seconds))
     sim.add_objectives(at_most={"web.error_rate": "10%", "web.p99": "2s"})
     return sim
+
+
+def shop_with_a_rule(seed: int = 1, seconds: float = 20) -> fl.Simulation:
+    """Return the shop with a rule that its second fault violates."""
+    sim = shop(seed, seconds)
+    rule = fl.telemetry.Invariant(
+        "no failures in a row",
+        "request.finished",
+        lambda first, second: "ok" not in {first["outcome"], second["outcome"]},
+        consecutive=True,
+    )
+    fl.testing.monitor(sim, rule).attach()
+    return sim

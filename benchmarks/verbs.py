@@ -21,7 +21,7 @@ from contextlib import chdir
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from shop import RATES, shop
+from shop import RATES, shop, shop_with_a_rule
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -41,7 +41,7 @@ PYTHON = {
     "plot": "lab.plot(run).to_json()",
     "replay, compare": "lab.compare(run, lab.replay(run, overrides={'slots': 8}))",
     "impact": "lab.impact(run)",
-    "explain": "lab.explain(run)",
+    "explain": "lab.explain(lab.run(shop_with_a_rule, **size))",
     "report, HTML": "lab.report(run, f'{name}.html')",
     "report, Markdown": "lab.report(run, f'{name}.md')",
     "report, Excel": "lab.report(run, f'{name}.xlsx')",
@@ -51,11 +51,16 @@ PYTHON = {
     "read": "lab.read('traces').calls",
     "investigate": "lab.investigate(lab.read('traces'))",
     "learn": "lab.learn('traces')",
+    "check": "lab.check('learned.yaml', 'traces', seeds=2, workers=0)",
     "record": "record(requests)",
     "sweep, 4 runs": "lab.sweep(shop, {'slots': [4, 8]}, seeds=2, **study)",
     "gate, 3 runs": "lab.gate(shop, seeds=3, **study)",
     "find": "lab.find(shop, 'slots', [6, 8], 'web.p99', at_most=2, **study)",
     "fault_sweep": "lab.fault_sweep(shop, targets=['db'], faults=[Outage()], seeds=1, **study)",
+    "fault_sweep, 4 schedules": "lab.fault_sweep(shop, targets=['mail'], schedules=4, **study)",
+    "sensitivity, 4 runs": (
+        "lab.sensitivity(shop, {'slots': (4, 8)}, 'web.p99', trajectories=2, **study)"
+    ),
 }
 """Expressions, as a user would type them; `_time_in_this_process` defines their names."""
 
@@ -73,6 +78,12 @@ COMMANDS = {
     "learn": "learn traces --out {name}.yaml",
     "sweep, 4 runs": "sweep {model} --vary slots=4,8 --seeds 2 --workers 0",
     "gate, 3 runs": "gate {model} --seeds 3 --workers 0",
+    "find": "find {model} slots=6,8 --at-most web.p99=2s --workers 0",
+    "fault-sweep": "fault-sweep {model} --target mail --schedules 4 --workers 0 --out {name}",
+    "sensitivity": "sensitivity {model} slots=4..8 --trajectories 2 --workers 0",
+    "check": "check learned.yaml traces --seeds 2 --workers 0",
+    "audit-sleeps": "audit-sleeps {tests}",
+    "validate": "validate learned.yaml",
 }
 
 TESTS = {
@@ -124,6 +135,7 @@ def _time_in_this_process(verb: str, requests: int) -> None:
     size = {"until": seconds, "overrides": {"seconds": seconds}}
     expression = compile(PYTHON[verb], verb, "eval")
     names = {"lab": lab, "shop": shop, "Outage": Outage, "record": _record, "requests": requests}
+    names |= {"shop_with_a_rule": shop_with_a_rule}
     names |= {"size": size, "study": size | {"workers": 0}}
     began = 0.0
     for seed in (1, 2):
@@ -176,12 +188,14 @@ def _measure(requests: int, verbs: list[str]) -> Iterator[tuple[str, float, floa
 
     seconds = requests / sum(RATES.values())
     function = shlex.quote(f"{HERE / 'shop.py'}:shop")
+    tests = shlex.quote(str(HERE.parent / "tests" / "faults"))
     model = f"{function} --until {seconds} --set seconds={seconds}"
     Path("rules.yaml").write_text(_RULES, encoding="utf-8")
     for command in (
         f"run {model} --out saved --no-report",
         f"run {model} --out other --no-report --set slots=8",
         "export saved --format otlp --out traces",
+        "learn traces --out learned.yaml",
     ):
         _python(*_CLI, *shlex.split(command))
     for verb in chosen(PYTHON):
@@ -189,7 +203,8 @@ def _measure(requests: int, verbs: list[str]) -> Iterator[tuple[str, float, floa
         cold, warm = map(float, output.split()[-2:])
         yield f"Python: {verb}", cold, warm
     for number, verb in enumerate(chosen(COMMANDS)):
-        command = COMMANDS[verb].format(model=model, function=function, name=f"command{number}")
+        names = {"model": model, "function": function, "tests": tests, "name": f"command{number}"}
+        command = COMMANDS[verb].format_map(names)
         yield f"Command: {verb}", _python(*_CLI, *shlex.split(command))[0], None
     _time_test(TESTS["no fixture"], seconds)  # pytest compiles its plugins in the first run
     for verb in chosen(TESTS):
