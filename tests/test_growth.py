@@ -47,6 +47,7 @@ from foundation_lab.agents.protocols import Gossip
 from foundation_lab.analytics.analyses.correlations import compared_series
 from foundation_lab.analytics.calls.recordings import as_recording
 from foundation_lab.analytics.traces.waterfall import waterfall
+from foundation_lab.recording import sizes
 from foundation_lab.reporting import views
 from foundation_lab.telemetry import events
 from tests.reporting.pages import render
@@ -137,8 +138,13 @@ def lines_of(step, *arguments):
         lines += event == "line"
         return count
 
+    def trace(frame, *_):
+        # The estimate of sizes samples collections, so its lines rise and fall with their length.
+        file = frame.f_code.co_filename
+        return count if file.startswith(PACKAGE) and file != sizes.__file__ else None
+
     previous = sys.gettrace()
-    sys.settrace(lambda frame, *_: count if frame.f_code.co_filename.startswith(PACKAGE) else None)
+    sys.settrace(trace)
     try:
         step(*arguments)
     finally:

@@ -68,7 +68,7 @@ def _leaves_work(db, call):
 
 
 async def _awaits(db, _call):
-    await asyncio.sleep(0.125)
+    await asyncio.sleep(0.125)  # lab: allow-sleep
     await db.sim.do(db.request())
 
 
@@ -168,7 +168,8 @@ def _with_timeout(sim):
 
 def _with_asyncio_timeout(sim):
     async def call():
-        await asyncio.wait_for(asyncio.gather(asyncio.sleep(0.125), sim.do(db.request())), 1)
+        pause = asyncio.sleep(0.125)  # lab: allow-sleep
+        await asyncio.wait_for(asyncio.gather(pause, sim.do(db.request())), 1)
 
     db = _db(sim)
     _users(sim, call)

@@ -84,7 +84,7 @@ class Overview(Result):
     def _graphic(self) -> Graphic:
         from foundation_lab.charts.page.graphic import graphic_of  # noqa: PLC0415  (slow to load)
 
-        return graphic_of(self._chart(), has_title=False)
+        return graphic_of(self._chart(title="The charts of the overview"), has_title=False)
 
     def _chart(self, *, title: str | None = None) -> Chart:
         return chart_of(self._runs, self._title if title is None else str(title))

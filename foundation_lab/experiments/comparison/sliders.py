@@ -55,7 +55,8 @@ def sliders(grid: Grid, results: Results, columns: Sequence[Judged]) -> Graphic:
     )
     lines = len(grid.dimensions) + len(columns[:_MOST_METRICS]) + 3
     values = [dimension.values for dimension in grid.dimensions]
-    return Graphic("Sliders", body, _LINE_PIXELS * lines, {"sliders": values}, ("sliders.js",))
+    title = "Sliders for the parameters"
+    return Graphic(title, body, _LINE_PIXELS * lines, {"sliders": values}, ("sliders.js",))
 
 
 def _slider(dimension: Dimension, start: int) -> str:

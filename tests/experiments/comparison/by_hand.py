@@ -44,7 +44,7 @@ def costs(*values):
 
 def slider_panel(view):
     """Return the sliders of a view, which a notebook receives as a picture."""
-    picture = BeautifulSoup(view._repr_html_(), "html.parser").select_one("img[alt=Sliders]")
+    picture = BeautifulSoup(view._repr_html_(), "html.parser").select_one("img[alt^=Sliders]")
     return picture and BeautifulSoup(b64decode(picture["src"].partition(",")[2]), "html.parser")
 
 
