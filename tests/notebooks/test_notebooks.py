@@ -89,7 +89,7 @@ def check_real_telemetry(notebook: nbformat.NotebookNode) -> None:
 def check_tour(notebook: nbformat.NotebookNode) -> None:
     """Readers queue for the database, votes lose messages, and no open table exceeds ten rows."""
     lengths = table_lengths(displayed(notebook), "table:not(details table)")
-    assert len(lengths) == 15
+    assert len(lengths) == 16
     assert max(lengths) <= 10
     assert sum(FIGURE in bundle for bundle in displayed(notebook)) == 6
     shown = str(displayed(notebook))
@@ -123,9 +123,10 @@ def check_analyses_to_report(notebook: nbformat.NotebookNode) -> None:
 
 
 def check_what_if(notebook: nbformat.NotebookNode) -> None:
-    (compared,) = views(notebook)
-    better = re.findall(r"(?:\d m?s|\))([a-z_]+)[\d.]+ % \(better\)", compared)
-    assert set(better) == {
+    (curves,) = views(notebook)
+    assert "budget_of_a_ratio" in curves
+    rows = [row for each in displayed(notebook) if "text/html" in each for row in cells(each)]
+    assert {row[0] for row in rows if len(row) > 1 and "(better)" in row[1]} == {
         "no_retries",
         "budget_of_successes",
         "newest_first",
