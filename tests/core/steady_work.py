@@ -68,7 +68,7 @@ def _leaves_work(db, call):
 
 
 async def _awaits(db, _call):
-    await asyncio.sleep(0.125)  # lab: allow-sleep
+    await asyncio.sleep(0.125)  # lab: allow-sleep in virtual time
     await db.sim.do(db.request())
 
 
@@ -168,7 +168,7 @@ def _with_timeout(sim):
 
 def _with_asyncio_timeout(sim):
     async def call():
-        pause = asyncio.sleep(0.125)  # lab: allow-sleep
+        pause = asyncio.sleep(0.125)  # lab: allow-sleep in virtual time
         await asyncio.wait_for(asyncio.gather(pause, sim.do(db.request())), 1)
 
     db = _db(sim)

@@ -31,7 +31,7 @@ def do_slowly(server, message):
 async def do_slowly_from_mailbox(mailbox):
     while True:
         await mailbox.receive()
-        await asyncio.sleep(1.37)  # lab: allow-sleep
+        await asyncio.sleep(1.37)  # lab: allow-sleep in virtual time
         telemetry.emit("job.done")
 
 
