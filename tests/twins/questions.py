@@ -5,6 +5,7 @@ A question yields an `Answer` for each stream or station, or none if the truth i
 
 from __future__ import annotations
 
+import math
 import warnings
 from collections import Counter
 from collections.abc import Iterator, Mapping
@@ -189,8 +190,9 @@ def anomaly(twin: Twin) -> Iterator[Answer]:
         names = [row["stream"] for row in twin.rows(twin.percentiles.frame, stream)]
         for row in slowdowns.filter(pl.col("stream").is_in(names)).to_dicts():
             rank = int(row["metric"].removeprefix("p"))
-            true = twin.counted.percentile_between(clients, rank, row["start"], _end_of(twin, row))
-            yield _compare(str(row), {"value": row["value"]}, {"value": true})
+            truth = twin.truth.with_backlog_of(clients) if _has_bounds(row) else twin.counted
+            true = truth.percentile_between(clients, rank, row["start"], _end_of(twin, row))
+            yield _compare_columns(str(row), row, {"value": true}, "value")
 
     if not is_clearly_slower(twin.healthy_truth, twin.truth, twin.system.routes):
         return
@@ -297,7 +299,18 @@ def _compare(subject: str, found: Mapping, true: Mapping) -> Answer:
 
 
 def _compare_columns(subject: str, row: Mapping, true: Mapping, *columns: str) -> Answer:
-    return _compare(subject, *({name: each[name] for name in columns} for each in (row, true)))
+    """Compare a row's figures. One that has only bounds is right if they hold the true value."""
+    found = {name: row[name] for name in columns}
+    for name in columns:
+        least, most = row.get(f"{name}_at_least"), row.get(f"{name}_at_most")
+        if found[name] is None and least is not None:
+            found[name] = min(max(true[name], least), math.inf if most is None else most)
+    return _compare(subject, found, {name: true[name] for name in columns})
+
+
+def _has_bounds(row: Mapping) -> bool:
+    """Return whether a row counts jobs of unknown outcome, so that only their ends can judge it."""
+    return any(name.endswith("_at_least") and each is not None for name, each in row.items())
 
 
 def _percentiles(twin: Twin, *columns: str) -> Iterator[Answer]:
@@ -310,7 +323,8 @@ def _percentiles(twin: Twin, *columns: str) -> Iterator[Answer]:
         elif len(rows) != 1:
             yield Answer("wrong", f"{stream} has {len(rows)} rows: {result.frame}")
         else:
-            yield _compare_columns(stream, rows[0], twin.counted.figures(clients), *columns)
+            truth = twin.truth.with_backlog_of(clients) if _has_bounds(rows[0]) else twin.counted
+            yield _compare_columns(stream, rows[0], truth.figures(clients), *columns)
 
 
 def _without_breakdown(twin: Twin, stream: str) -> Answer | None:

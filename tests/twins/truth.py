@@ -52,8 +52,11 @@ class Truth:
         }
 
     def percentile_between(self, clients, rank: int, start: float, end: float) -> float:
-        """Return a latency percentile of the jobs that arrived in a period with rounded limits."""
-        trips = (trip for trip in self.successes(clients) if start <= trip.start + 2e-9 < end)
+        """Return a latency percentile of the jobs that arrived in a period with rounded limits.
+
+        The coarsest limits are those of an imported log, whose timestamps are microseconds.
+        """
+        trips = (trip for trip in self.successes(clients) if start <= trip.start + 1e-6 < end)
         return float(np.percentile([trip.duration for trip in trips], rank))
 
     def stages(self, clients, band: str) -> Counter[tuple[str, str]]:

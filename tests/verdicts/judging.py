@@ -165,7 +165,7 @@ def _check_page_and_cell(run: Run) -> None:
     is_shown = _letters(answer.heading + answer.text) in _letters(words(page))
     expect("the page shows the answer", is_shown, answer)
     all_met = all(map(_is_met, run.objectives))
-    is_marked = 'id="objectives" class="trouble"' in page
+    is_marked = 'id="objectives" class="bad"' in page
     expect("the page marks unmet objectives", is_marked != all_met, run)
     for client, success in run.recording.frame("clients").select("client", "success").rows():
         row = re.search(rf" {client} ([\d,]+) ([\d,]+) ", words(page.split('id="overview"')[1]))
