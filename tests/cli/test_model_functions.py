@@ -15,7 +15,9 @@ COMMANDS = {
     "run {} --no-report --force --row-limit 20": "made by shop(tills=3, rate=5, api_key='***')",
     "run {} --keep aggregates --force": "made by shop(tills=3, rate=5, api_key='***')",
     "sweep {} --vary tills=1,2 --seeds 2 --workers 0 --page page.html": "4 runs of 2 settings",
-    "find {} tills=2..3 --at-least success=0.5 --workers 0": "`tills=2` is the first value",
+    "find {} tills=2..3 --at-most mean=5s --at-most users.error_rate=50% --workers 0": (
+        "`tills=2` is the first value"
+    ),
     "sensitivity {} tills=1..3 --trajectories 2 --workers 0": "tills",
     "gate {} --seeds 2 --at-least success=0.5 --workers 0": "shop passed",
 }

@@ -18,7 +18,7 @@ import pytest
 from foundation_lab import Recording, analytics, lab
 from tests.twins.cautions import doubts_waits, mentions_backlog, mentions_slowdown
 from tests.twins.truth import BANDS, is_clearly_slower, truth_of
-from tests.twins.ways import Way
+from tests.twins.ways import Application, Way
 
 EXACT = 1e-6
 """The relative tolerance of all figures. It allows only for rounding."""
@@ -92,6 +92,11 @@ class Twin:
         journeys = [] if self.way.is_declared else frame.filter(stream=f"{stream} (end to end)")
         return (journeys if len(journeys) else frame.filter(stream=stream)).to_dicts()
 
+    def is_bounded(self, row: Mapping) -> bool:
+        """Return whether a row has bounds, and may: unlike a model, an application has no drain."""
+        bounds = (value for name, value in row.items() if name.endswith("_at_least"))
+        return isinstance(self.way, Application) and any(each is not None for each in bounds)
+
     def ask(self, question: str) -> list[Answer]:
         try:
             return list(QUESTIONS[question](self))
@@ -112,7 +117,8 @@ def backlog(twin: Twin) -> Iterator[Answer]:
     cautions = twin.percentiles.cautions
     if not twin.truth.has_backlog():
         return
-    if mentions_backlog(cautions) or twin.counted.followed:
+    is_bounded = any(map(twin.is_bounded, twin.percentiles.frame.to_dicts()))
+    if mentions_backlog(cautions) or twin.counted.followed or is_bounded:
         yield RIGHT
     elif not any(twin.rows(twin.percentiles.frame, stream) for stream in twin.streams):
         yield Answer("declined", "no stream describes the jobs")
@@ -190,9 +196,13 @@ def anomaly(twin: Twin) -> Iterator[Answer]:
         names = [row["stream"] for row in twin.rows(twin.percentiles.frame, stream)]
         for row in slowdowns.filter(pl.col("stream").is_in(names)).to_dicts():
             rank = int(row["metric"].removeprefix("p"))
-            truth = twin.truth.with_backlog_of(clients) if _has_bounds(row) else twin.counted
-            true = truth.percentile_between(clients, rank, row["start"], _end_of(twin, row))
-            yield _compare_columns(str(row), row, {"value": true}, "value")
+            period = rank, row["start"], _end_of(twin, row)
+            if twin.is_bounded(row):
+                true = twin.truth.with_backlog_of(clients).percentile_between(clients, *period)
+                yield _compare_bounds(str(row), row, {"value": true}, "value")
+            else:
+                true = twin.counted.percentile_between(clients, *period)
+                yield _compare_columns(str(row), row, {"value": true}, "value")
 
     if not is_clearly_slower(twin.healthy_truth, twin.truth, twin.system.routes):
         return
@@ -299,18 +309,18 @@ def _compare(subject: str, found: Mapping, true: Mapping) -> Answer:
 
 
 def _compare_columns(subject: str, row: Mapping, true: Mapping, *columns: str) -> Answer:
-    """Compare a row's figures. One that has only bounds is right if they hold the true value."""
-    found = {name: row[name] for name in columns}
-    for name in columns:
-        least, most = row.get(f"{name}_at_least"), row.get(f"{name}_at_most")
-        if found[name] is None and least is not None:
-            found[name] = min(max(true[name], least), math.inf if most is None else most)
-    return _compare(subject, found, {name: true[name] for name in columns})
+    return _compare(subject, *({name: each[name] for name in columns} for each in (row, true)))
 
 
-def _has_bounds(row: Mapping) -> bool:
-    """Return whether a row counts jobs of unknown outcome, so that only their ends can judge it."""
-    return any(name.endswith("_at_least") and each is not None for name, each in row.items())
+def _compare_bounds(subject: str, row: Mapping, true: Mapping, *columns: str) -> Answer:
+    """Compare the figures that a row has, and check that the bounds of the others hold."""
+    bounded = [name for name in columns if row[name] is None]
+    for name in bounded:
+        least, most = row[f"{name}_at_least"], row[f"{name}_at_most"]
+        slack = EXACT * true[name]
+        if not least - slack <= true[name] <= (math.inf if most is None else most) + slack:
+            return Answer("wrong", f"{subject}: {name} is {true[name]}, not {least} to {most}")
+    return _compare_columns(subject, row, true, *(name for name in columns if name not in bounded))
 
 
 def _percentiles(twin: Twin, *columns: str) -> Iterator[Answer]:
@@ -322,9 +332,11 @@ def _percentiles(twin: Twin, *columns: str) -> Iterator[Answer]:
             yield Answer("declined" if is_silent else "wrong", f"{stream}: {result.frame}")
         elif len(rows) != 1:
             yield Answer("wrong", f"{stream} has {len(rows)} rows: {result.frame}")
+        elif twin.is_bounded(rows[0]):
+            true = twin.truth.with_backlog_of(clients).figures(clients)
+            yield _compare_bounds(stream, rows[0], true, *columns)
         else:
-            truth = twin.truth.with_backlog_of(clients) if _has_bounds(rows[0]) else twin.counted
-            yield _compare_columns(stream, rows[0], truth.figures(clients), *columns)
+            yield _compare_columns(stream, rows[0], twin.counted.figures(clients), *columns)
 
 
 def _without_breakdown(twin: Twin, stream: str) -> Answer | None:
