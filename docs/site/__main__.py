@@ -21,7 +21,7 @@ from docs.site.generated import NOTICE
 
 ROOT = Path(__file__).parents[2]
 NOT_SEARCHED = "---\nsearch:\n  exclude: true\n---\n"
-"""The front matter of the notebooks and the changelog, which would outrank the manual."""
+"""The front matter of the notebooks, benchmarks and changelog, which would outrank the manual."""
 CODE_OR_LINK = re.compile(
     r"^ *```.*?^ *```|^#[^\n]*|"
     r"\[(?P<text>(?:[^\[\]]|\[[^\]]*\])*)\]\((?P<target>[^)\s]+)\)|`(?P<name>[^`\n]+)`",
@@ -52,7 +52,7 @@ def stage(folder: Path) -> None:
     linked = [ROOT / "benchmarks/results.md", *ROOT.glob("notebooks/*/*.md")]
     for page in [*ROOT.glob("*.md"), *linked, *ROOT.glob("docs/**/*.md")]:
         text = page.read_text(encoding="utf-8").removeprefix(f"{NOTICE}\n\n")
-        is_left_out = page.parent.name == "with_outputs" or page.name == "CHANGELOG.md"
+        is_left_out = page.parent.name in {"with_outputs", "benchmarks"} or page.stem == "CHANGELOG"
         if page == ROOT / "docs/api.md":
             pages["api.md"] = _with_reference_links(text, names)
             continue
