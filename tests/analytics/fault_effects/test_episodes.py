@@ -88,6 +88,17 @@ def test_two_failures_of_a_sparse_client_are_lasting_harm_to_that_client():
     assert (harm.pair.group, harm.recovery) == ("small", (None, True))
 
 
+def test_the_figures_of_a_kind_reach_to_the_recovery_of_its_last_client():
+    # All requests fail until 70 s, and those of the small client are slow until 200 s.
+    slow = ledger(2, slow=[(50, 200)], factor=3, client="small").items["requests"]
+    failing = ledger(2, failed=[(50, 70)]).items["requests"]
+    both = as_ledger(replace(failing, elapsed=slow.elapsed))
+    (found,) = episodes_of(compare(ledger(1), both), [fault(50, 60)])
+    (harm,) = found.harms
+    assert harm.recovery.time == pytest.approx(200, abs=5)
+    assert len(harm.affected) == len(harm.usual) == 4 * (harm.recovery.time - 50)
+
+
 @pytest.fixture(scope="module")
 def unharmed():
     return {seed: noisy_ledger(seed) for seed in range(1000, 1080, 2)}
