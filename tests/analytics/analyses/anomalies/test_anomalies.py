@@ -181,9 +181,17 @@ def test_hang_is_dated(users, expected):
     assert [row[:5] for row in rows(run)] == [expected]
 
 
+def test_a_pause_in_traffic_is_cleared_only_of_what_was_tested():
+    log = requests().filter(~pl.col("time").is_between(400, 700))
+    assert lab.anomalies(log).headline == "No anomalies found in latency or error rate."
+    assert lab.anomalies(log.drop("outcome")).headline == "No anomalies found in latency."
+
+
 def test_nothing_found_hides_neither_constant_errors_nor_a_drift():
     found = lab.anomalies(requests(np.geomspace(0.2, 0.1, 1200), TIMES % 4 == 0))
-    assert found.headline == "No anomalies found, but `web` error rate is 25 % overall."
+    assert found.headline == (
+        "No anomalies found in latency or error rate, but `web` error rate is 25 % overall."
+    )
     assert found.cautions[1] == "`web` latency falls gradually; see `lab.trends`."
     assert (found.outcome, len(found._plot.curves)) == ("not found", 3)
 
