@@ -30,6 +30,7 @@ from foundation_lab.experiments.cells import FRAME_UNITS, IN_UNIT_OF_METRIC
 from foundation_lab.experiments.comparison import objectives, tables
 from foundation_lab.experiments.comparison.conclusion import cards_of
 from foundation_lab.experiments.comparison.grid import grid_of
+from foundation_lab.experiments.comparison.marks import Marks, cell_of, marks_of
 from foundation_lab.experiments.comparison.verdicts import Judged, findings
 from foundation_lab.experiments.each_client import ClientLimit
 from foundation_lab.experiments.failures import seeds_text, shortfall
@@ -371,8 +372,8 @@ class Results(Result):
                 kinds of work, and everything that a function returned.
             baseline: The setting to compare the others with, by position or by its values. Defaults
                 to the first.
-            confidence: Confidence level for each interval, and for the `significant` flags as a
-                group. Defaults to 0.95.
+            confidence: Confidence level for each interval, and for each group of `significant`
+                flags. Defaults to 0.95.
 
         Returns:
             One row per metric and setting. After the varied parameters and the metric, the columns
@@ -413,8 +414,17 @@ class Results(Result):
 
             Differences are paired by seed. Latencies and percentiles get the t-test of log ratios
             that `lab.compare` uses, Boolean metrics McNemar's test, and others a t-test.
-            `significant` applies Holm's correction across all rows, but the intervals do not. A
-            time that changes by less than 1% is not significant.
+            A time that changes by less than 1% is not significant.
+
+            For a stream's error or success rate, throughput, p50, mean and p99, `significant` is
+            the mark of `lab.compare`, which corrects for all streams and settings. It is null for
+            a latency whose change may only be due to failures. Other metrics, totals of several
+            streams and plain SimPy models get Holm's correction across all rows. Intervals and
+            p-values are not corrected.
+
+            The marks come from stored totals. So they can still differ from `lab.compare` with one
+            seed, for a percentile that changes by about 1%, or for a borderline change beside
+            several protocols, which the totals pool.
         """
         return self._summary(self.metrics(*names_in(metrics)), baseline, confidence)
 
@@ -983,7 +993,7 @@ class Results(Result):
             for place, runs in enumerate(self.runs):
                 places.append(place)
                 rows.append(dict(self._row_of(metric, runs, base, confidence)))
-        for row, mark in zip(rows, self._marks(metrics, base, confidence), strict=False):
+        for row, mark in zip(rows, self._marks(metrics, base, confidence), strict=True):
             row["significant"] = mark
         table = self._table(places, rows, _SUMMARY | _RANGE if self.trusts else _SUMMARY)
         by_row = [FRAME_UNITS[metric.unit] for metric in metrics for _ in self.runs]
@@ -991,10 +1001,33 @@ class Results(Result):
         return with_units(table, units, key="metric")
 
     def _marks(self, metrics: Sequence[Metric], base: Runs, confidence: float) -> list[bool | None]:
-        """Return whether each row of a summary is significant, by the rules of `lab.compare`.
+        """Return whether each row of a summary is significant. `lab.compare` decides its own."""
+        of_rows, marks = iter(self._among_rows(metrics, base, confidence)), []
+        for metric in metrics:
+            cell = cell_of(metric, self._outcomes)
+            for runs, mark in zip(self.runs, of_rows, strict=False):
+                if cell is None or mark is None:
+                    marks.append(mark)
+                else:
+                    marks.append(self._compared(base, confidence).get((runs, *cell), mark))
+        return marks
 
-        That tests the median, mean and tail of a latency together. So does this, or the mark on a
-        p99 would depend on whether the table happens to show the others. Their marks come last.
+    def _compared(self, base: Runs, confidence: float) -> Marks:
+        if (base, confidence) not in self._comparisons:
+            self._comparisons[base, confidence] = marks_of(self.runs, base, confidence)
+        return self._comparisons[base, confidence]
+
+    @cached_property
+    def _comparisons(self) -> dict[tuple[Runs, float], Marks]:
+        return {}
+
+    def _among_rows(
+        self, metrics: Sequence[Metric], base: Runs, confidence: float
+    ) -> list[bool | None]:
+        """Return the marks for metrics that a comparison lacks, corrected for the whole table.
+
+        The median, mean and tail of a latency are tested together, or the mark on a p99 would
+        depend on whether the table happens to show the others. Their marks come last.
         """
         further = {name for metric in metrics for name in metric.tested_with}
         every = [*metrics]

@@ -407,19 +407,29 @@ class Overview:
     @property
     def significant(self) -> list[Move]:
         """The significant changes, and their consequences for error rate and throughput."""
-        consequences = (
-            Move(row, metric)
-            for row in dict.fromkeys(move.row for move in self.moves)
-            for metric in ("error_rate", "throughput")
-            if row.stream and not row.period and has_changed(row.stream, metric)
-            if row.has_outcomes or metric not in _OF_OUTCOMES
-        )
-        return [*self.moves, *consequences]
+        return with_consequences(self.moves)
 
     @property
     def overloaded(self) -> list[Row]:
         """The streams that are overloaded on either side."""
         return [row for row in self.rows if any(row.overloads)]
+
+
+def found_moves(effects: Sequence[Effect], rows: Sequence[Row]) -> list[Move]:
+    """Return the cells that show the significant effects."""
+    return [move_of(effect, rows) for effect in effects if effect.outcome is Outcome.FOUND]
+
+
+def with_consequences(moves: Sequence[Move]) -> list[Move]:
+    """Return the cells to mark, in a comparison and in the table of a sweep."""
+    consequences = (
+        Move(row, metric)
+        for row in dict.fromkeys(move.row for move in moves)
+        for metric in ("error_rate", "throughput")
+        if row.stream and not row.period and has_changed(row.stream, metric)
+        if row.has_outcomes or metric not in _OF_OUTCOMES
+    )
+    return [*moves, *consequences]
 
 
 def move_of(effect: Effect, rows: Sequence[Row]) -> Move:

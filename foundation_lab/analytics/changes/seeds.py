@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple, TypeAlias
 
 import numpy as np
 
-from foundation_lab.analytics.changes.changed_metrics import Overview, Row, move_of
+from foundation_lab.analytics.changes.changed_metrics import Overview, Row, found_moves
 from foundation_lab.analytics.changes.effects import (
     PART_OF,
     confidence_of_sections,
@@ -120,9 +120,8 @@ def across_seeds(
     is_seconds = all(run.is_seconds for runs in later.values() for run in runs.values())
     write = replace(scope.write, in_model_time=scope.write.in_model_time or not is_seconds)
     rows = [Row.of(one) for one in dict.fromkeys([*ordinary, *(each.stream for each in effects)])]
-    moves = (move_of(effect, rows) for effect in effects if effect.outcome is Outcome.FOUND)
     overview = replace(
-        Overview.of(rows, effects, moves, write, scope.leading, skips=skips),
+        Overview.of(rows, effects, found_moves(effects, rows), write, scope.leading, skips=skips),
         edits=steps[0].edits,
         scope=_basis(counts, surveys),
         run_cautions=_cautions(surveys),

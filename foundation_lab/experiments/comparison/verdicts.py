@@ -231,7 +231,7 @@ def needs_seeds(column: Judged, place: int) -> bool:
     """Return whether a setting's difference is significant alone, but not among all tests."""
     row = column.rows[place]
     is_doubtful = (column.verdicts[place] or "same") == "same" and excludes_zero(row)
-    return is_doubtful and not row["significant"] and row["p_value"] is not None
+    return is_doubtful and row["significant"] is False
 
 
 def tentative_verdicts(column: Judged, results: Results) -> list[Verdict | None]:
