@@ -12,6 +12,7 @@ import polars as pl
 from foundation_lab.measures.items import DECIMALS, ROUNDING, Items, State
 from foundation_lab.measures.periods import started_in
 from foundation_lab.recording.work.kinds import LATENCY, LEADERLESS, OBSERVED, work_named
+from foundation_lab.recording.work.leaderless import is_long
 from foundation_lab.telemetry.call_parts import OUTCOMES
 from foundation_lab.units.formatting import first_few
 from foundation_lab.units.values import SECONDS
@@ -111,9 +112,9 @@ def of_stream(stream: Stream) -> Subject:
     work = stream.items
     if stream.kind in OBSERVED:  # nothing fails there, so stuck work is merely in flight
         work = work.with_state(work.is_lost, State.IN_FLIGHT)
-    if stream.kind == LEADERLESS:  # as for objectives, an open period of the usual length counts
-        is_long = work.elapsed * len(work.latencies) >= work.latencies.sum()
-        work = work.with_state(work.is_in(State.IN_FLIGHT) & is_long, State.OVERDUE)
+    if stream.kind == LEADERLESS:
+        is_overdue = work.is_in(State.IN_FLIGHT) & is_long(work.elapsed, work.latencies)
+        work = work.with_state(is_overdue, State.OVERDUE)
     return Subject(label, work, lambda: stream.ended, stream=stream)
 
 

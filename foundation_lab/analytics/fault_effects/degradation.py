@@ -212,7 +212,7 @@ def leaves_overdue_work(pair: Pair) -> bool:
     if left and (drained := int(pair.after.is_in(State.LATE_OK, State.DRAINING).sum())):
         from scipy import special  # noqa: PLC0415  (heavy)
 
-        # A drained backlog has its share of ordinary failures, which also count as stuck.
+        # A drained backlog has its share of ordinary failures, which `is_lost` includes.
         # At an error rate of 10 %, we expect 20 in a backlog of 200, and only 35 or more count.
         error_rate = pair.whole.before.failures / max(pair.whole.before.judged, 1)
         if special.bdtrc(left - 1, left + drained, error_rate) > _BY_CHANCE:

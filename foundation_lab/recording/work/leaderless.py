@@ -73,6 +73,14 @@ def first_wait(recording: Events) -> float:
     return float(max(waits, default=recording.horizon[1] - registered["time"][0]))
 
 
+def is_long(ages: np.ndarray, ended: np.ndarray) -> np.ndarray:
+    """Return which open periods count, because they have reached the mean of those that ended.
+
+    One endless period matters more than all others. Only a young one says nothing yet.
+    """
+    return np.asarray(ages * len(ended) >= ended.sum())
+
+
 def _rounds(run: Events) -> pl.DataFrame:
     """Return the `leader`, `sent` and `to` of each round, and when a majority had `accepted` it."""
     columns = ["message_id", "time", "from", "to", "type"]

@@ -53,7 +53,7 @@ from foundation_lab.recording.work.kinds import (
     Work,
     has_clients,
 )
-from foundation_lab.recording.work.leaderless import ELECTED, NEVER_ELECTED
+from foundation_lab.recording.work.leaderless import ELECTED, NEVER_ELECTED, is_long
 from foundation_lab.telemetry.events.simpy import is_simpy_model
 from foundation_lab.telemetry.store_facts import QUEUE
 from foundation_lab.units.model_time import HOW_TO_DECLARE_A_UNIT
@@ -127,9 +127,8 @@ class Meter:
         known = self._account(work, objective).successful(group)
         if work.kind != LEADERLESS:
             return known
-        # One endless period matters more than all others. Only a young one says nothing yet.
         ages = self._ongoing(objective)
-        return np.append(known, ages[ages * len(known) >= known.sum()])
+        return np.append(known, ages[is_long(ages, known)])
 
     def _of_stream(self, objective: Objective) -> Reading:
         run, key = self._run, objective.key
