@@ -17,7 +17,7 @@ IS_ENTRY: Final = pl.col("row") == pl.col("visit")
 
 
 def annotate_calls(calls: pl.DataFrame) -> pl.DataFrame:
-    """Return `working_calls`, or a result of `place_frame`, as an investigation needs them.
+    """Return `working_calls` as an investigation needs them.
 
     - `is_wait`: whether the call is a wait at a gate of a simulation, such as a pool
     - `backlog`, `checkout`: the `wait` of a message, and that for a pooled connection, or 0

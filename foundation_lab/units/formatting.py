@@ -165,15 +165,6 @@ def number_text(value: float | None) -> str:
     return f"{float(text):,.10g}" if "e" in text else text
 
 
-def value_text(value: float, *, is_seconds: bool) -> str:
-    """Return a value as a duration if it is one, and otherwise as a number.
-
-    >>> value_text(-0.0123, is_seconds=True), value_text(-0.0123, is_seconds=False)
-    ('-12.3 ms', '-0.0123')
-    """
-    return duration_text(value) if is_seconds else number_text(value)
-
-
 def share_text(value: float | None) -> str:
     """Return a share as a rounded percentage; a dash for None.
 

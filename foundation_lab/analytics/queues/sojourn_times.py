@@ -20,7 +20,7 @@ from foundation_lab.recording.events import Events
 from foundation_lab.recording.inputs import opens_paths
 from foundation_lab.recording.overview import warn_of_sample
 from foundation_lab.recording.work.kinds import main_work
-from foundation_lab.units.formatting import duration_text, rate_text, value_text
+from foundation_lab.units.formatting import duration_text, number_text, rate_text
 
 if TYPE_CHECKING:
     from numpy.typing import NDArray
@@ -42,7 +42,7 @@ class LittlesLaw(NamedTuple):
     difference: float
 
     def _blocks(self) -> list[Block]:
-        number = value_text(self.mean_number, is_seconds=False)
+        number = number_text(self.mean_number)
         return [Paragraph([f"on average, {number} were in the system: {self._flow()}"])]
 
     def _flow(self) -> str:
@@ -59,7 +59,7 @@ class LittlesLawInModelTime(LittlesLaw):
     __slots__ = ()
 
     def _flow(self) -> str:
-        rate, time = (value_text(each, is_seconds=False) for each in self[1:3])
+        rate, time = map(number_text, self[1:3])
         return f"{rate} arrived per unit of model time, and each stayed for {time} units"
 
 

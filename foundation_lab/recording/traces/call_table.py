@@ -67,12 +67,6 @@ def placed_calls(recording: Events) -> pl.DataFrame:
     return _add_times(calls, recording)
 
 
-def place_frame(calls: pl.DataFrame) -> pl.DataFrame:
-    """Return `placed_calls` as far as a frame of calls tells, which has no attributes."""
-    calls = _add_routes(calls.with_columns(peer=pl.lit(None, pl.String)))
-    return _add_times(remove_skew(add_callees(calls)), None)
-
-
 def served_calls(recording: Events) -> pl.DataFrame:
     """Return `placed_calls`, in which a request's call of a peer counts as a span of that peer.
 
@@ -168,7 +162,7 @@ def _repair_spans(calls: pl.DataFrame) -> pl.DataFrame:
     return adopt_orphans(remove_skew(calls, trees), trees)
 
 
-def _add_times(calls: pl.DataFrame, recording: Events | None) -> pl.DataFrame:
+def _add_times(calls: pl.DataFrame, recording: Events) -> pl.DataFrame:
     parents = find_parents(calls)
     is_part_of_call = calls["is_setup"].to_numpy() & (parents != NO_ROW)
     own_times = measure_own_times(calls, np.where(is_part_of_call, NO_ROW, parents))

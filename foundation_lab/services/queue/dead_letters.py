@@ -7,7 +7,7 @@ from dataclasses import KW_ONLY, dataclass
 from typing import TYPE_CHECKING, Any, Protocol
 
 from foundation_lab.services.queue.message import QueueMessage
-from foundation_lab.simulation.arguments import positive_or_none, with_method
+from foundation_lab.simulation.arguments import with_method
 from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.simulation.kernel.waiting import Changes
 from foundation_lab.telemetry import events
@@ -202,7 +202,7 @@ class Redrive:
         rate: float | None,
         to: Queue | None,
     ) -> None:
-        self.rate = positive_or_none("rate", rate)
+        self.rate = None if rate is None else positive("rate", rate)
         if to is queue:
             raise ValueError(
                 f"Cannot redrive queue {to.name!r} to itself. "

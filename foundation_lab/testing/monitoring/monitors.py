@@ -143,11 +143,6 @@ class Monitor:
         self._stopwatch: Stopwatch | None = None
         self._receiving = ExitStack()
 
-    @property
-    def _awaits_events(self) -> bool:
-        """Whether a longer run could turn a violation into a pass, or open new cases."""
-        return not all(machine.only_forbids for machine in self._machines)
-
     def attach(self) -> Self:
         """Start receiving events.
 
