@@ -6,12 +6,11 @@ only when memory is getting short, or when the number is beyond what such models
 
 from __future__ import annotations
 
-import sys
-from contextlib import suppress
-from pathlib import Path
+import math
 from typing import Final, NamedTuple
 
 from foundation_lab.errors import warn
+from foundation_lab.output.memory import free_bytes
 
 _FIRST_NOTED: Final = 4096
 """Fewer waiting events take only a few megabytes."""
@@ -34,13 +33,13 @@ class Doubling(NamedTuple):
     """The state of a run when the number of its waiting events had passed a further power of two.
 
     Attributes:
-        free: The bytes that the process could still get, if that is known.
+        free: The bytes that the process could still get; infinite if that is not known.
     """
 
     waiting: int
     time: float
     steps: int
-    free: int | None
+    free: float
 
 
 class StormWatch:
@@ -60,7 +59,7 @@ class StormWatch:
         doublings = self._doublings
         if doublings and self._steps - doublings[-1].steps > _MOST_STEPS_PER_EVENT * waiting:
             doublings.clear()
-        doublings.append(Doubling(waiting, time, self._steps, free_memory()))
+        doublings.append(Doubling(waiting, time, self._steps, free_bytes()))
         if is_storm(doublings):
             self._next = float("inf")
             warn(
@@ -75,34 +74,9 @@ class StormWatch:
 def is_storm(doublings: list[Doubling]) -> bool:
     """Return whether the next of these doublings is likely to come, and not to fit into memory."""
     match doublings:
-        case [*_, Doubling(free=int(had)), Doubling(free=int(has))] if has < _MARGIN * (had - has):
+        case [*_, Doubling(free=had), Doubling(free=has)] if has < _MARGIN * (had - has) < math.inf:
             return True
         case [*_, first, _, middle, _, last] if last.waiting >= _MOST_WAITING:
             # Without any time between them, this may be a large model that is being set up.
             return 0 < last.time - middle.time <= _SLOWING * (middle.time - first.time)
     return False
-
-
-def free_memory() -> int | None:
-    """Return the bytes that this process can still get; only Linux tells that without a package."""
-    if sys.platform != "linux":
-        return None
-    import resource  # noqa: PLC0415  (Windows lacks it)
-
-    amounts = []
-    with suppress(OSError, KeyError):
-        amounts.append(_figures("/proc/meminfo")["MemAvailable"] * 1024)
-    limit, _ = resource.getrlimit(resource.RLIMIT_AS)
-    if limit != resource.RLIM_INFINITY:
-        with suppress(OSError, KeyError):
-            amounts.append(limit - _figures("/proc/self/status")["VmSize"] * 1024)
-    with suppress(OSError, KeyError, ValueError):  # a container without a limit says "max"
-        of_container = int(Path("/sys/fs/cgroup/memory.max").read_bytes())
-        amounts.append(of_container - _figures("/sys/fs/cgroup/memory.stat")["anon"])
-    return min(amounts, default=None)
-
-
-def _figures(file: str) -> dict[str, int]:
-    """Return the numbers of lines such as ``VmSize: 1024 kB`` by their names."""
-    rows = map(str.split, Path(file).read_text(encoding="ascii", errors="replace").splitlines())
-    return {row[0].rstrip(":"): int(row[1]) for row in rows if len(row) > 1 and row[1].isdigit()}

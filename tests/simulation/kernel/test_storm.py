@@ -1,6 +1,6 @@
 """Events that multiply get a warning before they fill the memory; large healthy runs get none."""
 
-import sys
+import math
 
 import pytest
 
@@ -25,7 +25,7 @@ def branching(generations):
 
 def with_memory_for(monkeypatch, sim, events):
     monkeypatch.setattr(
-        storm, "free_memory", lambda: 1000 * (events - len(sim._later) - len(sim._ready))
+        storm, "free_bytes", lambda: 1000 * (events - len(sim._later) - len(sim._ready))
     )
 
 
@@ -51,7 +51,7 @@ def look_at(counts_and_times, steps=4096):
 
 
 def test_only_multiplication_gets_a_warning_where_memory_is_not_known(monkeypatch):
-    monkeypatch.setattr(storm, "free_memory", lambda: None)
+    monkeypatch.setattr(storm, "free_bytes", lambda: math.inf)
     look_at((2**power, 2**power) for power in range(25))  # a steady inflow
     look_at((2**power, 0) for power in range(25))  # a model that is being set up
     look_at((2**power, power) for power in range(21))  # an epidemic among a million
@@ -60,12 +60,5 @@ def test_only_multiplication_gets_a_warning_where_memory_is_not_known(monkeypatc
 
 
 def test_long_run_whose_recording_takes_the_memory_is_no_storm(monkeypatch):
-    monkeypatch.setattr(storm, "free_memory", iter([9000, 1000]).__next__)
+    monkeypatch.setattr(storm, "free_bytes", iter([9000, 1000]).__next__)
     look_at([(4096, 1), (8192, 3600)], steps=10**7)
-
-
-@pytest.mark.skipif(sys.platform != "linux", reason="only Linux tells its free memory")
-def test_free_memory_respects_the_limit_of_the_process(monkeypatch):
-    assert storm.free_memory() > 2**20
-    monkeypatch.setattr("resource.getrlimit", lambda _: (2**20, 2**20))
-    assert storm.free_memory() < 0
