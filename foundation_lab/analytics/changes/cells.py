@@ -12,6 +12,7 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.analytics.changes.populations import AFTER, BEFORE, Populations
+from foundation_lab.recording.storage.row_numbers import codes_among
 from foundation_lab.recording.texts.secrets import column_without_secrets
 
 Measure: TypeAlias = Literal["latency", "tail", "errors", "traffic"]
@@ -130,8 +131,7 @@ def _column(labels: pl.Series, sides: Populations) -> Column | None:
     values = counts.sort("count", "value", descending=[True, False])["value"][:MAX_VALUES]
     if values.is_empty():
         return None
-    positions = labels.cast(pl.Enum(values), strict=False).to_physical().cast(pl.Int64)
-    codes = positions.fill_null(len(values)).to_numpy()
+    codes = codes_among(labels, values, len(values))
     by_side = np.bincount(2 * codes + side, minlength=2 * len(values) + 2).reshape(-1, 2)
     if np.count_nonzero(by_side, axis=0).max() == 1:
         return None

@@ -62,10 +62,8 @@ def _pooled(means: Numbers, counts: Numbers, *, is_share: bool) -> intervals.Int
         return intervals.Interval()
     if is_share:
         return intervals.rate(means.tolist(), counts.tolist(), _CONFIDENCE)
-    # A seed pulls the pooled mean away in proportion to its amount of work.
-    pooled = np.average(means, weights=counts)
-    pulled = pooled + (means - pooled) * counts / counts.mean()
-    return _at_least_zero(intervals.mean(pulled.tolist(), _CONFIDENCE), means)
+    pooled = intervals.weighted_mean(means.tolist(), counts.tolist(), _CONFIDENCE)
+    return _at_least_zero(pooled, means)
 
 
 def _at_least_zero(interval: intervals.Interval, values: Numbers) -> intervals.Interval:

@@ -14,10 +14,10 @@ from foundation_lab.analytics.usage.history import (
     Array,
     History,
     Integral,
-    pairs,
     ratio,
     rounding_error,
 )
+from foundation_lab.recording.entities.arrays import keys
 from foundation_lab.telemetry.resource_facts import HOLDING
 from foundation_lab.telemetry.store_facts import QUEUE
 
@@ -109,9 +109,9 @@ def links_of_holders(
     blocked = waiting[wait] * weight.between(holders[place], spans.start[wait], until)
     in_parallel = ratio(np.bincount(place, blocked, len(holds)), held)
     blocked /= np.fmax(in_parallel, 1)[place]  # parallel waits cannot exceed their hold
-    keys, pair = np.unique(holders[place] * size + spans.resource[wait], return_inverse=True)
-    outer, inner = np.divmod(keys, size)
-    shares = ratio(np.bincount(pair, blocked, len(keys)), history.sums(holders, held)[outer])
+    pairs, pair = np.unique(holders[place] * size + spans.resource[wait], return_inverse=True)
+    outer, inner = np.divmod(pairs, size)
+    shares = ratio(np.bincount(pair, blocked, len(pairs)), history.sums(holders, held)[outer])
 
     # A supply has something to spare only while its users have no backlog.
     backlog = history.integrals(steps.waiting > 0, *period) / (period[1] - period[0])
@@ -213,9 +213,9 @@ def _waits_during_holds(
     row_holds = np.append(holds, requesters.handed_over[is_searched])
     holders = np.append(who[holds], requesters.carriers[is_searched])
     waits = waits[np.lexsort((spans.start[waits], who[waits]))]
-    keys = pairs(who[waits], spans.start[waits])
-    first = keys.searchsorted(pairs(holders, spans.start[row_holds] - error))
-    counts = (keys.searchsorted(pairs(holders, spans.end[row_holds] - error)) - first).clip(0)
+    of_waits = keys(who[waits], spans.start[waits])
+    first = of_waits.searchsorted(keys(holders, spans.start[row_holds] - error))
+    counts = (of_waits.searchsorted(keys(holders, spans.end[row_holds] - error)) - first).clip(0)
     stride = int(counts.sum()) // _MOST_PAIRS + 1
     holds = holds[spans.resource[holds].argsort(kind="stable")[::stride]]
     place_of_span = np.full(len(who), -1)

@@ -15,6 +15,7 @@ from typing import Any, Final, NamedTuple, TypeAlias
 
 import numpy as np
 
+from foundation_lab.recording.entities.arrays import keys
 from foundation_lab.telemetry.resource_facts import BUFFERED, HOLDING, NO_EVENT, PHASES
 from foundation_lab.telemetry.store_facts import STOCK
 
@@ -200,12 +201,12 @@ class Steps:
 
     def at(self, resource: Array, time: Any) -> Array:
         """Return the index of each resource's step at a time, or of its first if that is later."""
-        found = self._keys.searchsorted(pairs(resource, time), side="right") - 1
+        found = self._keys.searchsorted(keys(resource, time), side="right") - 1
         return np.asarray(np.maximum(found, self.resource.searchsorted(resource)))
 
     @cached_property
     def _keys(self) -> Array:
-        return pairs(self.resource, self.time)
+        return keys(self.resource, self.time)
 
 
 class Integral:
@@ -278,13 +279,6 @@ class History(NamedTuple):
         }
         steps = Steps(np.append(self.steps.resource, other.steps.resource + offset), **columns)
         return History(self.resources + other.resources, Spans.joined([self.spans, spans]), steps)
-
-
-def pairs(first: Array, second: Any) -> Array:
-    """Pack two columns into complex numbers, which NumPy sorts and searches lexicographically."""
-    packed = np.empty(len(first), np.complex128)
-    packed.real, packed.imag = first, second
-    return packed
 
 
 def latest(is_marked: Array) -> Array:

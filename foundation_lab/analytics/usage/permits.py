@@ -22,6 +22,7 @@ from foundation_lab.analytics.usage.history import (
     latest,
 )
 from foundation_lab.recording.events import Events
+from foundation_lab.recording.storage.row_numbers import codes_among
 from foundation_lab.telemetry.events import rate_limiter
 from foundation_lab.telemetry.resource_facts import GRANTED, HOLDING, WAITING, WITHDRAWN
 
@@ -37,7 +38,7 @@ def history_of_limiters(recording: Events, taken: Collection[str]) -> History | 
     requests = _requests_for_permits(recording)
     names = requests["service_id"].unique(maintain_order=True).to_list()
     spans = Spans.of(
-        requests["service_id"].cast(pl.Enum(names)).to_physical().cast(pl.Int64).to_numpy(),
+        codes_among(requests["service_id"], names),
         *(requests[name].to_numpy() for name in ("phase", "start", "end")),
         event=requests["sequence"].to_numpy(),
     )

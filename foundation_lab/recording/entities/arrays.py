@@ -27,7 +27,7 @@ def marked(size: int, positions: Array) -> Array:
     return mask
 
 
-def keys(owners: Array, times: Array) -> Array:
+def keys(owners: Array, times: Array | float) -> Array:
     """Encode (owner, time) pairs as complex numbers, which numpy sorts lexicographically."""
     both = np.empty(len(owners), complex)
     both.real, both.imag = owners, times

@@ -9,10 +9,10 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 import numpy as np
-import polars as pl
 
 from foundation_lab.recording.entities.arrays import Array, integers, marked, pairs
 from foundation_lab.recording.remembered import once_per_recording
+from foundation_lab.recording.storage.row_numbers import codes_among
 from foundation_lab.telemetry.entity_facts import EntityFacts
 from foundation_lab.telemetry.events import simpy
 from foundation_lab.telemetry.store_facts import POOL, STAY_FIELDS
@@ -78,14 +78,14 @@ def processes_of(recording: Events) -> Processes:
     events = recording.frame(simpy.ProcessChanged, columns)
     names = events["name"].unique(maintain_order=True).to_list()
     number, time = events["number"].to_numpy(), events["time"].to_numpy()
-    change = _codes(events["change"], ("started", "ended", "failed"))
+    change = codes_among(events["change"], ("started", "ended", "failed"))
     size, is_start = number.max(initial=0) + 1, change == 0
     relations = relations_of(recording)
     starters = integers(relations.starters)
     is_joined = marked(size, integers(relations.joined))
     return Processes(
         names=["", *names],
-        kind=_placed(size, number, _codes(events["name"], names) + 1, 0),
+        kind=_placed(size, number, codes_among(events["name"], names) + 1, 0),
         start=_placed(size, number[is_start], time[is_start], np.inf),
         end=_placed(size, number[~is_start], time[~is_start], np.inf),
         has_failed=marked(size, number[change == 2]),
@@ -132,8 +132,11 @@ def requests_of(recording: Events) -> Requests:
     pools = [store for store in facts.stores if store.role == POOL]
     is_pool = np.isin(names, [pool.name for pool in pools])
     number, time = events["request"].to_numpy(), events["time"].to_numpy()
-    resources, change = _codes(events["resource"], names), _codes(events["change"], _CHANGES)
-    actions = _codes(events["action"], (*_ACTIONS, "all"))
+    resources, change = (
+        codes_among(events["resource"], names),
+        codes_among(events["change"], _CHANGES),
+    )
+    actions = codes_among(events["action"], (*_ACTIONS, "all"))
     size = number.max(initial=0) + 1
 
     def of_last(name: str, values: Array) -> Array:
@@ -194,12 +197,6 @@ def sleeps_of(recording: Events) -> Sleeps:
 def _fields(stays: bytes) -> dict[str, Array]:
     packed = np.frombuffer(stays).reshape(-1, len(STAY_FIELDS))
     return dict(zip(STAY_FIELDS, packed.T, strict=True))
-
-
-def _codes(texts: pl.Series, known: list[str] | tuple[str, ...]) -> Array:
-    """Return the index of each string in `known`, or -1 if it is not there."""
-    codes = texts.cast(pl.Enum(known), strict=False).to_physical().cast(pl.Int64)
-    return codes.fill_null(-1).to_numpy()
 
 
 def _placed(size: int, positions: Array, values: Array, default: float) -> Array:

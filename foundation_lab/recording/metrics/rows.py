@@ -10,6 +10,7 @@ import polars as pl
 from foundation_lab.recording.aggregates.tally import Texts
 from foundation_lab.recording.schema import STAMPS
 from foundation_lab.recording.storage.numbers import numbers_of
+from foundation_lab.recording.storage.row_numbers import codes_among
 from foundation_lab.telemetry.metrics.metric import decoded, label_value
 from foundation_lab.telemetry.pattern import StoredName, stored_names
 
@@ -74,8 +75,7 @@ def read_labels(rows: Rows, field: str, values: pl.Series | None, *, is_json: bo
     else:
         labels = _as_labels(values, is_json=is_json)
         texts = labels.drop_nulls().unique(maintain_order=True)
-        codes = labels.cast(pl.Enum(texts)).to_physical().cast(pl.Int64).fill_null(-1)
-        rows.texts[field] = Texts(codes.to_numpy(), texts.to_list())
+        rows.texts[field] = Texts(codes_among(labels, texts), texts.to_list())
     if values is not None and (rows.texts[field].codes < 0).sum() > values.null_count():
         rows.unusable.texts.add(field)
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from typing import Any, Final
 
 import numpy as np
@@ -65,8 +66,13 @@ def codes_of(texts: pl.Series) -> tuple[Numbers, list[str | None]]:
         if not is_left.any():
             return numbers, [*found, None]
     distinct = texts.unique(maintain_order=True).drop_nulls()
-    codes = texts.cast(pl.Enum(distinct)).to_physical().cast(pl.Int64).fill_null(len(distinct))
-    return codes.to_numpy(), [*distinct.to_list(), None]
+    return codes_among(texts, distinct, len(distinct)), [*distinct.to_list(), None]
+
+
+def codes_among(texts: pl.Series, known: Iterable[str], otherwise: int = -1) -> Numbers:
+    """Return the index of each text in `known`, or `otherwise` if it is not there."""
+    codes = texts.cast(pl.Enum(known), strict=False).to_physical().cast(pl.Int64)
+    return codes.fill_null(otherwise).to_numpy()
 
 
 def ends_of_chains(links: Numbers) -> Numbers:

@@ -16,6 +16,7 @@ from foundation_lab.analytics.usage.reading import Usage, is_too_large
 from foundation_lab.measures.items import Items, State
 from foundation_lab.recording.call_roles import kinds_with_role
 from foundation_lab.recording.spans import breaker_spans
+from foundation_lab.recording.storage.row_numbers import codes_among
 from foundation_lab.recording.unfinished_calls import with_unfinished_calls
 from foundation_lab.recording.work.kinds import REQUESTS, work_named
 from foundation_lab.telemetry.pattern import StoredName
@@ -276,7 +277,7 @@ def _numbered(calls: pl.DataFrame, *, by_kind: bool) -> tuple[list[tuple[str, st
 def _coded(texts: pl.Series) -> tuple[list[str], Numbers]:
     texts = texts.fill_null("unknown")
     names = texts.unique().sort().to_list()
-    return names, texts.cast(pl.Enum(names)).to_physical().to_numpy().astype(np.int64)
+    return names, codes_among(texts, names)
 
 
 def _compact(codes: Numbers) -> tuple[Numbers, Numbers]:
