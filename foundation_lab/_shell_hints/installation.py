@@ -13,7 +13,7 @@ from contextlib import suppress
 from importlib.util import find_spec
 from pathlib import Path
 
-from foundation_lab._shell_hints.shell import command_line
+from foundation_lab._shell_hints.shell import command_line, in_notebook
 
 _PROJECT = "foundation-lab"
 _PYPROJECT = Path(__file__).parents[2] / "pyproject.toml"
@@ -48,12 +48,12 @@ def how_to_install(*requirements: str) -> str:
         command = with_pip
     elif shutil.which("uv") is None and find_spec("ensurepip") is not None:
         # Windows PowerShell lacks &&; the cells of a notebook use cmd.exe.
-        then = "\n" if sys.platform == "win32" and not _is_kernel() else " && "
+        then = "\n" if sys.platform == "win32" and not in_notebook() else " && "
         command = command_line(python, "-m", "ensurepip") + then + with_pip
     else:
         command = command_line("uv", "pip", "install", "--python", python, *requirements)
     # `%pip` would fail in a kernel without pip.
-    return f"run in a cell: !{command}" if _is_kernel() else f"run: {command}"
+    return f"run in a cell: !{command}" if in_notebook() else f"run: {command}"
 
 
 def program(name: str) -> str:
@@ -86,9 +86,3 @@ def _requirements(extra: str) -> list[str]:
         return []
     parts = (line.partition(";") for line in lines)
     return [wanted.strip() for wanted, _, marker in parts if extra in _EXTRA.findall(marker)]
-
-
-def _is_kernel() -> bool:
-    """Return whether this process runs the cells of a notebook."""
-    get_ipython = getattr(sys.modules.get("IPython"), "get_ipython", lambda: None)
-    return hasattr(get_ipython(), "kernel")

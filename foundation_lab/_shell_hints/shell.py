@@ -83,5 +83,11 @@ def relative_path(path: str | PurePath, folder: str | PurePath) -> PurePath:
         return PurePath(path)
 
 
+def in_notebook() -> bool:
+    """Return whether this process is the kernel of a notebook."""
+    get_ipython = getattr(sys.modules.get("IPython"), "get_ipython", lambda: None)
+    return hasattr(get_ipython(), "kernel")
+
+
 def _is_windows() -> bool:
     return sys.platform == "win32"

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import dis
 from collections.abc import Iterator, Sequence
-from types import CodeType
-from typing import Final
+from contextlib import suppress
+from types import CodeType, FunctionType
+from typing import Any, Final
 
 _PREPARATORY_OPCODES: Final = frozenset({"EXTENDED_ARG", "NOP", "PRECALL", "KW_NAMES", "PUSH_NULL"})
 
@@ -20,6 +21,15 @@ def with_inner_code(code: CodeType) -> Iterator[CodeType]:
     for constant in code.co_consts:
         if isinstance(constant, CodeType):
             yield from with_inner_code(constant)
+
+
+def enclosed_by(function: FunctionType) -> dict[str, Any]:
+    """Return a function's variables of enclosing scopes, except those that have no value yet."""
+    variables = {}
+    for name, cell in zip(function.__code__.co_freevars, function.__closure__ or (), strict=True):
+        with suppress(ValueError):
+            variables[name] = cell.cell_contents
+    return variables
 
 
 def steps_of(code: CodeType) -> list[dis.Instruction]:

@@ -11,7 +11,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from typing import Final
 
-from foundation_lab.output.progress import in_notebook
+from foundation_lab._shell_hints.shell import in_notebook
 
 if sys.platform == "win32":
     from foundation_lab.collecting.windows_job import Job as _Process

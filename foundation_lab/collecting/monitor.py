@@ -6,10 +6,10 @@ import time
 from math import inf
 from typing import TYPE_CHECKING, Any, Final
 
+from foundation_lab._shell_hints.shell import in_notebook
 from foundation_lab.collecting.alarms import Alarms, Change
 from foundation_lab.collecting.growing import seconds_at
 from foundation_lab.errors import FoundationLabError
-from foundation_lab.output.progress import in_notebook
 from foundation_lab.reporting.views.live import RecentRequests
 
 if TYPE_CHECKING:

@@ -11,6 +11,8 @@ from threading import Lock
 from time import perf_counter  # noqa: TID251  (how long the user waits; it reaches no recording)
 from typing import Any, Final, Protocol, Self
 
+from foundation_lab._shell_hints.shell import in_notebook
+
 DELAY: Final = 1.0
 """The seconds before anything is shown."""
 
@@ -159,10 +161,3 @@ def _in_widget() -> bool:
     # ipywidgets has no public list of its widgets. An `Output` has a `msg_id` while it captures.
     widgets = getattr(sys.modules.get("ipywidgets.widgets.widget"), "_instances", {})
     return any(getattr(each, "msg_id", "") for each in list(widgets.values()))
-
-
-def in_notebook() -> bool:
-    """Return whether this process is the kernel of a notebook."""
-    if "IPython.display" not in sys.modules:
-        return False
-    return hasattr(sys.modules["IPython"].get_ipython(), "kernel")

@@ -2,17 +2,14 @@
 
 from __future__ import annotations
 
-import sys
 from collections import deque
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast
 from weakref import WeakSet
 
-from foundation_lab.errors import UnknownName
+from foundation_lab.errors import UnknownName, users_frame
 from foundation_lab.recording.events import Events
 
 if TYPE_CHECKING:
-    from types import FrameType
-
     from foundation_lab.recording.recording import Recording
 
 _DIGEST_LENGTH: Final = 12
@@ -83,8 +80,5 @@ def run_with_digest(digest: str) -> Recording:
 
 
 def _user_variables() -> dict[str, Any]:
-    """Return the global variables of the innermost code outside this package."""
-    frame: FrameType | None = sys._getframe()
-    while frame and str(frame.f_globals.get("__name__")).partition(".")[0] == "foundation_lab":
-        frame = frame.f_back
-    return {} if frame is None else dict(frame.f_globals)
+    frame, _ = users_frame()
+    return dict(frame.f_globals)

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any, Literal, get_args
 
 import simpy
 
+from foundation_lab.services.custom.stacks import frames_of
 from foundation_lab.simulation.component import Held
 from foundation_lab.simulation.kernel.process import Process
 from foundation_lab.simulation.kernel.waiting import innermost_line
@@ -18,7 +19,6 @@ from foundation_lab.simulation.queues.slots import Slots
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
-    from types import FrameType
 
     from foundation_lab.simulation.engine import Simulation
 
@@ -144,19 +144,9 @@ def callers(sim: Simulation) -> dict[int, list[Process]]:
 
 def owners(process: Process) -> Iterator[Any]:
     """Yield the objects whose methods a process is executing, outermost first."""
-    for frame in frames(process):
+    for frame in frames_of(process):
         if "self" in frame.f_locals:
             yield frame.f_locals["self"]
-
-
-def frames(process: Process) -> Iterator[FrameType]:
-    """Yield the frames of a process's nested generators, outermost first."""
-    generator: Any = process.generator
-    while generator is not None:
-        frame = getattr(generator, "gi_frame", None)
-        if frame is not None:
-            yield frame
-        generator = getattr(generator, "gi_yieldfrom", None)
 
 
 def living(sim: Simulation) -> Iterator[tuple[str, str]]:
@@ -184,7 +174,7 @@ def has_ended(holder: object) -> bool:
 def new_owner(sim: Simulation, request: Any) -> Process | None:
     """Return the living process that holds the request of one that has ended."""
     for process in sim.living():
-        for value in (value for frame in frames(process) for value in frame.f_locals.values()):
+        for value in (value for frame in frames_of(process) for value in frame.f_locals.values()):
             if value is request or any(part is request for part in parts(value)):
                 return process
     return None

@@ -8,7 +8,6 @@ name, and a check that expects the text still gets it.
 from __future__ import annotations
 
 from collections import ChainMap, defaultdict
-from contextlib import suppress
 from dis import get_instructions
 from enum import Enum, EnumType
 from functools import partial
@@ -18,6 +17,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from msgspec.structs import replace
 
+from foundation_lab._user_code.bytecode import enclosed_by
 from foundation_lab.telemetry.record import AdHoc
 
 if TYPE_CHECKING:
@@ -184,7 +184,4 @@ def _captured_by(function: FunctionType) -> dict[str, Any]:
     code = function.__code__
     parameters = reversed(code.co_varnames[: code.co_argcount])
     captured = dict(zip(parameters, reversed(function.__defaults__ or ()), strict=False))
-    for name, cell in zip(code.co_freevars, function.__closure__ or (), strict=True):
-        with suppress(ValueError):  # the variable has no value yet
-            captured[name] = cell.cell_contents
-    return captured | (function.__kwdefaults__ or {})
+    return captured | enclosed_by(function) | (function.__kwdefaults__ or {})

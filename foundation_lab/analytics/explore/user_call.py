@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-import sys
 from collections.abc import Mapping
 from typing import Any, NamedTuple
 
+from foundation_lab.errors import users_frame
 from foundation_lab.recording import dataframes
 
 
@@ -38,9 +38,7 @@ class UserCall(NamedTuple):
 
         A fixed name would silently refer to another dataframe in many notebooks.
         """
-        frame = sys._getframe()
-        while frame.f_back and frame.f_globals.get("__name__", "").startswith("foundation_lab."):
-            frame = frame.f_back
+        frame, _ = users_frame()
         variables = {**frame.f_globals, **frame.f_locals}
         names = (name for name, value in variables.items() if value is self.data)
         return next((name for name in names if name[:1].isalpha()), "df")  # not IPython's `_`

@@ -16,6 +16,7 @@ from operator import attrgetter
 from types import CodeType, FunctionType, MethodType, ModuleType
 from typing import TYPE_CHECKING, Any, Final
 
+from foundation_lab._user_code.bytecode import enclosed_by, with_inner_code
 from foundation_lab.errors import DoubtfulRuntimeWarning, warn
 
 if TYPE_CHECKING:
@@ -128,14 +129,10 @@ def _parts_of_a_function(function: FunctionType) -> Iterator[object]:
     if "-packages" in function.__code__.co_filename:  # what a library calls is too much to follow
         yield function.__code__ if inspect.iscoroutinefunction(function) else None
         return
-    codes = [function.__code__]
-    for code in codes:
-        codes += (each for each in code.co_consts if type(each) is CodeType)
+    codes = list(with_inner_code(function.__code__))
     names = {name for code in codes for name in code.co_names}
     used = [*map(function.__globals__.get, names), *(function.__defaults__ or ())]
-    for cell in function.__closure__ or ():
-        with suppress(ValueError):  # it is empty
-            used.append(cell.cell_contents)
+    used += enclosed_by(function).values()
     yield from (*codes, *used)
     for module in (each for each in used if type(each) is ModuleType):
         yield from map(vars(module).get, names)

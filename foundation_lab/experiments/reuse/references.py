@@ -13,6 +13,8 @@ from importlib.util import resolve_name
 from types import CodeType, FunctionType, ModuleType
 from typing import Any, Final
 
+from foundation_lab._user_code.bytecode import enclosed_by
+
 _CODE_AT_RUN_TIME: Final = frozenset({"globals", "eval", "exec", "__import__"})
 _IMPORTS_AT_RUN_TIME: Final = frozenset({"import_module", "__import__"})
 _READS_ENVIRONMENT: Final = frozenset({"environ", "getenv"})
@@ -48,9 +50,7 @@ class Uses:
         self._texts: set[str] = set()
         self._add(function.__code__)
         self._values = [self._namespace.get(name) for name in self.variables]
-        for cell in function.__closure__ or ():
-            with suppress(ValueError):  # a variable that has no value yet
-                self._values.append(cell.cell_contents)
+        self._values += enclosed_by(function).values()
 
     @property
     def is_rewritten(self) -> bool:

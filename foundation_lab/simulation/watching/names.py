@@ -20,6 +20,8 @@ from typing import Any, Final, TypeAlias
 
 import simpy
 
+from foundation_lab._user_code.own_code import PRODUCT
+
 Route: TypeAlias = tuple[str, ...]
 """The way from a variable to an object, such as ``("clinic", "wards[2]", "beds")``."""
 
@@ -39,7 +41,6 @@ MOST_SEARCHES: Final = 50
 """The searches for one line of code. A model that gives each customer a store would otherwise
 spend its time here; later resources of that line get the name of the last one, with a number."""
 
-_PACKAGE: Final = __name__.partition(".")[0]
 _ENGINES: Final = (f"{Path(__file__).parents[2]}{os.sep}", f"{Path(simpy.__file__).parent}{os.sep}")
 _WITHOUT_RESOURCES: Final = (
     str, bytes, int, float, type(None), ModuleType, FunctionType, MethodType, simpy.Event,
@@ -200,7 +201,7 @@ def _routes(variables: Mapping[str, Any], wanted: Collection[int]) -> dict[int, 
 
 def _may_hold_resources(value: object) -> bool:
     kind = type(value)
-    is_own = str(kind.__module__).startswith(f"{_PACKAGE}.")
+    is_own = str(kind.__module__).startswith(f"{PRODUCT}.")
     return issubclass(kind, simpy.Environment) or not (
         is_own or issubclass(kind, _WITHOUT_RESOURCES)
     )

@@ -10,7 +10,6 @@ from __future__ import annotations
 import gc
 from collections import Counter, deque
 from collections.abc import Callable, Iterator
-from contextlib import suppress
 from functools import partial
 from itertools import chain, count, islice
 from types import FunctionType, MethodType
@@ -19,6 +18,8 @@ from typing import TYPE_CHECKING, Any, Final, cast
 import simpy
 from simpy.events import PENDING
 
+from foundation_lab._user_code.bytecode import enclosed_by
+from foundation_lab._user_code.own_code import PRODUCT
 from foundation_lab.simulation.kernel.process import Process
 from foundation_lab.simulation.queues.resources import Resource
 from foundation_lab.simulation.queues.usage_log import UsageLog
@@ -35,7 +36,6 @@ if TYPE_CHECKING:
     from foundation_lab.simulation.component import Component
     from foundation_lab.simulation.engine import Simulation
 
-_PACKAGE: Final = __name__.partition(".")[0]
 
 _SEARCH_DEPTH: Final = 6
 """Deep enough for the chain: endpoints of a server, endpoint, handler, object, list, resource."""
@@ -266,7 +266,7 @@ def _referents(name: str, thing: Any, attributes: _Attributes) -> list[tuple[str
     if cls in (list, tuple, dict):
         items = islice(thing.items() if cls is dict else enumerate(thing), MOST_ITEMS)
         return [(f"{name}[{key}]", item) for key, item in items if type(key) in _PLAIN]
-    is_foreign = str(cls.__module__).partition(".")[0] in {_PACKAGE, "simpy", "builtins"}
+    is_foreign = str(cls.__module__).partition(".")[0] in {PRODUCT, "simpy", "builtins"}
     return [] if is_foreign else attributes(name, thing)
 
 
@@ -291,9 +291,7 @@ def _unnamed_attributes(name: str, thing: object) -> list[tuple[str, Any]]:
 def _variables(function: FunctionType) -> Iterator[tuple[str, Any]]:
     """Yield the variables of enclosing scopes that a function uses."""
     code = function.__code__
-    for name, cell in zip(code.co_freevars, function.__closure__ or (), strict=True):
-        with suppress(ValueError):  # it has no value yet
-            yield name, cell.cell_contents
+    yield from enclosed_by(function).items()
     if is_of_model(code):
         known = function.__globals__
         yield from ((name, known[name]) for name in code.co_names if name in known)
