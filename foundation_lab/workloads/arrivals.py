@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import math
 from bisect import bisect_right
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 from itertools import accumulate, count, pairwise, repeat
 from typing import TYPE_CHECKING, Literal, NamedTuple, Protocol
 
@@ -51,6 +51,15 @@ class Volume(NamedTuple):
 
     rate: float
     seconds: float = math.inf
+
+
+def require_rates(rates: Sequence[float]) -> None:
+    """Raise `ValueError` unless all rates are finite, none is negative, and one is positive."""
+    wrong = [rate for rate in rates if not (math.isfinite(rate) and rate >= 0)]
+    if wrong:
+        raise ValueError(f"rates must be finite and non-negative, got {wrong!r}.")
+    if not any(rates):
+        raise ValueError("rates are all 0. At least one must be positive.")
 
 
 def _explain_scaling(_arrivals: object, factor: object) -> object:
@@ -284,11 +293,7 @@ def piecewise(
             "Sort the rows and remove duplicate times."
         )
         raise ValueError(message)
-    wrong = [rate for rate in rates if not (math.isfinite(rate) and rate >= 0)]
-    if wrong:
-        raise ValueError(f"rates must be finite and non-negative, got {wrong!r}.")
-    if not any(rates):
-        raise ValueError("rates are all 0. At least one must be positive.")
+    require_rates(rates)
 
     def rate_at(time: float) -> float:
         row = bisect_right(times, time) - 1

@@ -21,7 +21,7 @@ from foundation_lab.units.quantities import (
     converts_arguments,
     positive,
 )
-from foundation_lab.workloads.arrivals import Volume
+from foundation_lab.workloads.arrivals import Volume, require_rates
 
 if TYPE_CHECKING:
     import random
@@ -156,11 +156,7 @@ def switching(rates: NonEmpty[PerSecond], stays: NonEmpty[PositiveDuration]) -> 
         raise ValueError(
             f"Got {len(stays)} stays for {len(rates)} rates. Both lists must have the same length."
         )
-    wrong = [rate for rate in rates if not (math.isfinite(rate) and rate >= 0)]
-    if wrong:
-        raise ValueError(f"rates must be finite and non-negative, got {wrong!r}.")
-    if not any(rates):
-        raise ValueError("rates are all 0. At least one must be positive.")
+    require_rates(rates)
     made = tuple(_stay("stays", stay) for stay in stays)
     if not any(stay.mean > 0 for stay in made):
         raise ValueError("All durations are 0 s. At least one must be positive.")

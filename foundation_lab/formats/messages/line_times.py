@@ -9,7 +9,7 @@ from zoneinfo import ZoneInfo
 
 import polars as pl
 
-from foundation_lab.recording.texts.headers import CLOCK, MONTHS
+from foundation_lab.recording.texts.headers import CLOCK, MONTH_NUMBERS, MONTHS
 from foundation_lab.tables.agreement import end_of_earlier_files, with_later
 from foundation_lab.units.quantities import date_of
 
@@ -18,7 +18,6 @@ if TYPE_CHECKING:
 
     from foundation_lab.formats.contents import Contents
 
-_MONTH_NUMBERS: Final = {name: f"{number:02}" for number, name in enumerate(MONTHS, 1)}
 _WITHOUT_YEAR: Final = (
     rf"^(?:[A-Z][a-z]{{2}} )??(?<month>{'|'.join(MONTHS)}|[0-9]{{2}})[ -]*(?<day>[0-9]{{1,2}}) "
     rf"(?<clock>{CLOCK})$"
@@ -100,7 +99,7 @@ def _reference(times: pl.Series, path: Path, zone: str | None, contents: Content
 
 def _with_years(times: pl.Series, reference: _Reference) -> pl.Series:
     parts = times.str.extract_groups(_WITHOUT_YEAR).struct.unnest()
-    months = parts["month"].replace(_MONTH_NUMBERS)
+    months = parts["month"].replace(MONTH_NUMBERS)
     days = months + "-" + parts["day"].str.zfill(2)
     latest = reference.latest_day
     all_months = with_later("months", months.cast(pl.Int64))

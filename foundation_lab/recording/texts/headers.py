@@ -17,6 +17,7 @@ _LONGEST: Final = 300
 MONTHS: Final = (
     "Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec",
 )  # fmt: skip
+MONTH_NUMBERS: Final = {name: f"{number:02}" for number, name in enumerate(MONTHS, 1)}
 _MONTH = f"(?:{'|'.join(MONTHS)})"
 CLOCK: Final = r"[0-9]{1,2}:[0-9]{2}:[0-9]{2}(?:[.,][0-9]{1,9}|:[0-9]{3})?(?: [AP]M)?"
 _ZONE = (

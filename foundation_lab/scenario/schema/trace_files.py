@@ -15,6 +15,7 @@ from foundation_lab.tables.files import read_table
 from foundation_lab.tables.headings import DAY, unit_in
 from foundation_lab.tables.numbers import extremes, in_unit
 from foundation_lab.tables.times.calendar_rows import calendar_rows
+from foundation_lab.units.formatting import count_text
 from foundation_lab.workloads.arrivals import ROUNDING
 
 if TYPE_CHECKING:
@@ -125,7 +126,7 @@ def read_numbers(
         numbers = numbers * scale
     if note is not None:
         low, high = extremes(numbers)
-        text = f"{_rows(numbers)} from {low:g} to {high:g} s"
+        text = f"{count_text(len(numbers), 'row')} from {low:g} to {high:g} s"
         note(Content("; ".join([text, *table.notes])))
     return numbers.to_list()
 
@@ -223,12 +224,8 @@ def _arrivals(times: Times, *, spread: bool) -> tuple[pl.Series, list[str]]:
 
 def _content(table: Table, times: Times, requests: float, end: float, *remarks: str) -> Content:
     span = times.span(table.parse_options.time_zone)
-    text = f"{_rows(times.seconds)} from {span}, {requests:,.10g} requests"
+    text = f"{count_text(len(times.seconds), 'row')} from {span}, {requests:,.10g} requests"
     return Content("; ".join([text, *remarks, *table.notes]), end)
-
-
-def _rows(column: pl.Series) -> str:
-    return "1 row" if len(column) == 1 else f"{len(column):,} rows"
 
 
 def _from_0(table: Table, numbers: pl.Series, what: str) -> pl.Series:

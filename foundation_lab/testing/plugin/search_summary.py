@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from typing import Any, Final, NamedTuple
 
+from foundation_lab.units.formatting import count_text
+
 PROPERTY: Final = "lab_search"
 """The prefix of the properties of a report, which reach the summary also from workers of xdist."""
 
@@ -61,12 +63,12 @@ def summary_lines(reports: Iterable[Any], *, names_all: bool, has_budget: bool) 
     idle = sum(not (one.runs or one.problem or one.is_cut) for one in verdicts.values())
     if idle:
         yield (
-            f"{counted(idle, 'test')} with nothing to disturb: no concurrent threads, time limit, "
+            f"{count_text(idle, 'test')} with nothing to disturb: no concurrent threads, time limit, "
             "short timer or connection"
         )
     late = [test for test, one in verdicts.items() if one.is_cut and not (one.runs or one.problem)]
     if late:
-        yield f"{counted(len(late), 'test')} passed, but no time was left for a disturbed run:"
+        yield f"{count_text(len(late), 'test')} passed, but no time was left for a disturbed run:"
         yield from _first([f"  {test}" for test in late], most)
     yield from _gaps(verdicts, most)
     for verdict in verdicts.values():
@@ -78,7 +80,7 @@ def _gaps(verdicts: dict[str, Verdict], most: int | None) -> Iterator[str]:
     used = [test for test, verdict in verdicts.items() if verdict.may_be_used_up]
     if used:
         yield (
-            f"{counted(len(used), 'test')} not fully searched for races at first use, because "
+            f"{count_text(len(used), 'test')} not fully searched for races at first use, because "
             "earlier tests may already have filled their caches and singletons; run the search on "
             "each test separately:"
         )
@@ -87,18 +89,13 @@ def _gaps(verdicts: dict[str, Verdict], most: int | None) -> Iterator[str]:
     yield from _first([f"not fully searched: {test}: {why}" for test, why in problems], most)
 
 
-def counted(number: int, noun: str) -> str:
-    """Return a number with its noun, such as ``1 run`` or ``2,000 runs``."""
-    return f"{number:,} {noun}{'' if number == 1 else 's'}"
-
-
 def _totals(searched: list[Verdict]) -> str:
     runs = sum(verdict.runs for verdict in searched)
     failed = sum(bool(verdict.findings) for verdict in searched)
     warned = sum(bool(verdict.warning) for verdict in searched)
     exhausted = sum(verdict.is_exhausted for verdict in searched)
     return (
-        f"{counted(len(searched), 'test')} searched in {counted(runs, 'run')}: "
+        f"{count_text(len(searched), 'test')} searched in {count_text(runs, 'run')}: "
         f"{failed} with a finding"
         + (f", {warned} with a warning" if warned else "")
         + (f", {exhausted} searched exhaustively" if exhausted else "")
@@ -107,7 +104,7 @@ def _totals(searched: list[Verdict]) -> str:
 
 def _runs_of(test: str, verdict: Verdict) -> str:
     ending = " (a finding)" if verdict.findings else " (complete)" if verdict.is_exhausted else ""
-    return f"{counted(verdict.runs, 'run'):>13}  {test}{ending}"
+    return f"{count_text(verdict.runs, 'run'):>13}  {test}{ending}"
 
 
 def _first(lines: list[str], most: int | None) -> Iterator[str]:

@@ -34,7 +34,7 @@ from foundation_lab.formats.logs.layouts.variables import (
     Syntax,
     Variable,
 )
-from foundation_lab.recording.texts.headers import MONTHS
+from foundation_lab.recording.texts.headers import MONTH_NUMBERS
 from foundation_lab.tables.roles.dialects import Dialect
 
 _PLAIN, _USUAL, _ANY = range(3)
@@ -44,7 +44,6 @@ ANY_PREFIX: Final = r"^(?:[-0-9:. TZ]+\t)?(?:[^\t]*? )??"
 _SYSLOG: Final = r"^[^\[]*\[[0-9]+\]: "
 START_OF_WORD: Final = r"(?:^|[^[:word:]./-])"
 _URL: Final = "(?:[a-z]+://|/)[^ \t{}]*"
-_MONTH_NUMBERS: Final = {name: f"{number:02}" for number, name in enumerate(MONTHS, 1)}
 
 
 def _unchanged(rows: pl.DataFrame) -> pl.DataFrame:
@@ -324,7 +323,7 @@ def _join_time(parts: Mapping[str, pl.Expr], whole: Variable | None) -> pl.Expr 
     if "year" in parts:
         texts["year"] = parts["year"].str.replace("^(..)$", "20${1}")
     if "month" in parts:
-        texts["month"] = parts["month"].str.head(3).replace(_MONTH_NUMBERS)
+        texts["month"] = parts["month"].str.head(3).replace(MONTH_NUMBERS)
     date = [texts[name] for name in ("year", "month", "day") if name in texts]
     clock = pl.concat_str(texts["hour"], texts["minute"], texts["second"], separator=":")
     words = [pl.concat_str(date, separator="-")] if date else []

@@ -7,7 +7,7 @@ from math import inf
 from typing import TYPE_CHECKING, Any, Final
 
 from foundation_lab.testing.plugin.internals import terminal_file
-from foundation_lab.testing.plugin.search_summary import counted
+from foundation_lab.units.formatting import count_text
 
 if TYPE_CHECKING:
     import pytest
@@ -86,7 +86,7 @@ class Progress:
         of_budget = "" if self._budget == inf else f" of {self._budget:g}"
         return (
             f"searching for races: {now - self._began:.0f}{of_budget} s, "
-            f"{counted(self.runs, 'run')}, {self.failed} failed; now at {test}"
+            f"{count_text(self.runs, 'run')}, {self.failed} failed; now at {test}"
         )
 
     def _overwrite(self, line: str) -> None:
