@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias
 from foundation_lab.documents.cells import text_of
 from foundation_lab.documents.layout import TextTable
 from foundation_lab.documents.matrix import Matrix
+from foundation_lab.units.formatting import truncated
 from foundation_lab.units.values import NUMBER, SLOPE, TEXT, Formatter, is_number
 
 if TYPE_CHECKING:
@@ -177,7 +178,7 @@ class Table:
         value, unit, write = column.values[row], column.unit_of(row), self.formatter_of(row)
         if unit is None:
             text = _in_full(value) if is_number(value) else text_of(value, write, TEXT)
-            return text if len(text) <= _LONGEST_TEXT else f"{text[: _LONGEST_TEXT - 1]}…"
+            return truncated(text, _LONGEST_TEXT)
         if unit == SLOPE and is_number(value):
             by_row = self.row_units()
             return write.slope(value, by_row[row] if by_row else NUMBER)

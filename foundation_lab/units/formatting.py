@@ -222,6 +222,15 @@ def first_few(values: Iterable[object], most: int, separator: str = ", ") -> str
     return f"{shown} and {others:,} more" if others > 0 else shown
 
 
+def truncated(text: str, longest: int) -> str:
+    """Return a text of at most `longest` characters; an ellipsis marks the omission.
+
+    >>> truncated("abcdef", 4)
+    'abc…'
+    """
+    return text if len(text) <= longest else f"{text[: longest - 1]}…"
+
+
 def printable(text: str) -> str:
     """Return a text with escape sequences in place of its unprintable characters."""
     return "".join(each if each.isprintable() else repr(each)[1:-1] for each in text)

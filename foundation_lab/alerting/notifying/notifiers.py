@@ -199,12 +199,3 @@ def headline(notification: Notification) -> str:
     if notification.severity:
         text += f" ({notification.severity})"
     return f"{text} at {notification.time:g} s" + (f": {', '.join(facts)}" if facts else "")
-
-
-def shortened(text: str, length: int) -> str:
-    """Return a text of at most `length` characters; an ellipsis marks the omission.
-
-    >>> shortened("abcdef", 4)
-    'abc…'
-    """
-    return text if len(text) <= length else f"{text[: length - 1]}…"

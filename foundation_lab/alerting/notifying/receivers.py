@@ -12,10 +12,11 @@ from urllib.parse import quote
 from uuid import uuid4  # noqa: TID251  (keeps runs with the same seed apart at PagerDuty)
 
 from foundation_lab.alerting.notifying.http_notifier import HttpNotifier, WebhookNotifier
-from foundation_lab.alerting.notifying.notifiers import Notification, headline, payload, shortened
+from foundation_lab.alerting.notifying.notifiers import Notification, headline, payload
 from foundation_lab.alerting.notifying.secret import Secret, revealed
 from foundation_lab.alerting.on_events.alert import shown
 from foundation_lab.telemetry.muting import may_notify
+from foundation_lab.units.formatting import truncated
 
 # -- PagerDuty -------------------------------------------------------------------------------------
 
@@ -106,8 +107,8 @@ class PagerDutyNotifier(HttpNotifier):
         firing = [each for each in notification.alerts if each.state == "firing"] or [notification]
         details = payload(notification)
         event["payload"] = {
-            "summary": shortened(headline(notification), LONGEST_SUMMARY),
-            "source": shortened(self.source or _affected(firing), 255),
+            "summary": truncated(headline(notification), LONGEST_SUMMARY),
+            "source": truncated(self.source or _affected(firing), 255),
             "severity": max(map(_severity, firing), key=SEVERITIES.index),
             "component": notification.key,
             "group": notification.group,
@@ -157,7 +158,7 @@ def _reduced(value: Any, length: int) -> Any:
     """Return JSON data in which no text and no mapping is longer than `length`."""
     if isinstance(value, dict):
         return {key[:length]: _reduced(value[key], length) for key in list(value)[:length]}
-    return shortened(value, length) if isinstance(value, str) else value
+    return truncated(value, length) if isinstance(value, str) else value
 
 
 # -- Slack -----------------------------------------------------------------------------------------
@@ -211,8 +212,8 @@ class SlackNotifier(HttpNotifier):
 
     def body(self, notification: Notification) -> dict[str, Any]:
         """Return the message for a notification: blocks, and a plain text for previews."""
-        lines = [f"*{_escaped(shortened(headline(notification), 700))}*"]
-        lines += [f"• {_escaped(shortened(headline(each), 300))}" for each in notification.alerts]
+        lines = [f"*{_escaped(truncated(headline(notification), 700))}*"]
+        lines += [f"• {_escaped(truncated(headline(each), 300))}" for each in notification.alerts]
         length, count = 0, 0
         for line in lines:
             length += len(line) + 1
@@ -259,15 +260,15 @@ def _described(alert: Notification, group: Notification | None, length: int) -> 
     known = set() if group is None else {*group.labels.items(), *group.annotations.items()}
     pairs = (*alert.labels.items(), *alert.route_labels.items())
     links = _links(alert)
-    title = shortened(headline(alert), length // 4)
+    title = truncated(headline(alert), length // 4)
     labels = ", ".join(f"{name}={text}" for name, text in pairs if (name, text) not in known)
-    lines = [f"*{title}*", shortened(labels, length // 3)]
+    lines = [f"*{title}*", truncated(labels, length // 3)]
     lines += [
-        shortened(f"{name}: {text}", length // 3)
+        truncated(f"{name}: {text}", length // 3)
         for name, text in alert.annotations.items()
         if (name, text) not in known and text not in title and _address(text) not in links
     ]
-    return re.sub(r"&\w*…$", "…", shortened(_escaped("\n".join(filter(None, lines))), length))
+    return re.sub(r"&\w*…$", "…", truncated(_escaped("\n".join(filter(None, lines))), length))
 
 
 def _escaped(text: str) -> str:

@@ -8,7 +8,7 @@ from typing import Any, Final
 
 from foundation_lab.recording.work.kinds import Kind, words_for
 from foundation_lab.telemetry.masking import shown_text
-from foundation_lab.units.formatting import duration_text, first_few, moment_text
+from foundation_lab.units.formatting import duration_text, first_few, moment_text, truncated
 
 LONGEST_NAME: Final = 40
 """The number of characters of a name at which a line of the legend still has room for three."""
@@ -56,7 +56,7 @@ def shortened(text: str, longest: int = LONGEST_LONE_NAME) -> str:
 def start_of(text: str, longest: int) -> str:
     """Return the first characters of a text in one line, with an ellipsis if there are more."""
     line = shown_text(text).replace("\n", " ")  # a cut could leave half of a secret
-    return line if len(line) <= longest else f"{line[: longest - 1]}…"
+    return truncated(line, longest)
 
 
 def as_title(clause: str) -> str:

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Final
 from foundation_lab.charts.drawing.texts import SHARE_BEFORE, text_width
 from foundation_lab.charts.palette import BLACK, IN_DARK_THEME, WHITE
 from foundation_lab.telemetry.masking import shown_text
+from foundation_lab.units.formatting import truncated
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -48,9 +49,7 @@ _CONTROL: Final = re.compile("[\x00-\x1f\x7f\ud800-\udfff\ufffe\uffff]")
 def safe(text: object, longest: int = 400) -> str:
     """Return a text for HTML and XML, cut to `longest` characters."""
     shown = _CONTROL.sub("\ufffd", shown_text(str(text)))
-    if len(shown) > longest:
-        shown = shown[: longest - 1] + "…"
-    return html.escape(shown)
+    return html.escape(truncated(shown, longest))
 
 
 def theme_rules() -> str:

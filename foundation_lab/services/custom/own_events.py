@@ -9,11 +9,12 @@ from simpy.events import Condition
 from simpy.resources.container import ContainerGet
 from simpy.resources.store import StoreGet
 
-from foundation_lab.services.custom.stacks import frames_of, is_user_code, module_of, services_in
+from foundation_lab.services.custom.stacks import frames_of, is_user_code, services_in
 from foundation_lab.simulation.kernel.events import Event
 from foundation_lab.simulation.kernel.process import Process
 from foundation_lab.simulation.kernel.waiting import FutureEnd
 from foundation_lab.simulation.queues.slots import Slots, Waiter
+from foundation_lab.telemetry.real_threads import module_of
 
 _PLAIN_EVENTS: Final = (Event, simpy.Event)
 """The classes of ``sim.event()``. Built-in services, delays and requests use subclasses."""

@@ -7,6 +7,7 @@ from types import FrameType
 from typing import Any
 
 from foundation_lab._user_code.own_code import PRODUCT
+from foundation_lab.telemetry.real_threads import module_of
 
 
 def frames_of(process: Any) -> list[FrameType]:
@@ -16,11 +17,6 @@ def frames_of(process: Any) -> list[FrameType]:
         frames.append(frame)
         generator = getattr(generator, "gi_yieldfrom", None)
     return frames
-
-
-def module_of(frame: FrameType) -> str:
-    """Return the name of the module whose code a frame runs."""
-    return str(frame.f_globals.get("__name__"))
 
 
 def is_user_code(frame: FrameType) -> bool:

@@ -6,7 +6,6 @@ only when memory is getting short, or when the number is beyond what such models
 
 from __future__ import annotations
 
-import math
 from typing import Final, NamedTuple
 
 from foundation_lab.errors import warn
@@ -74,7 +73,7 @@ class StormWatch:
 def is_storm(doublings: list[Doubling]) -> bool:
     """Return whether the next of these doublings is likely to come, and not to fit into memory."""
     match doublings:
-        case [*_, Doubling(free=had), Doubling(free=has)] if has < _MARGIN * (had - has) < math.inf:
+        case [*_, Doubling(free=had), Doubling(free=has)] if has < _MARGIN * (had - has):
             return True
         case [*_, first, _, middle, _, last] if last.waiting >= _MOST_WAITING:
             # Without any time between them, this may be a large model that is being set up.

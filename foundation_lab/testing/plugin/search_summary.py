@@ -63,8 +63,8 @@ def summary_lines(reports: Iterable[Any], *, names_all: bool, has_budget: bool) 
     idle = sum(not (one.runs or one.problem or one.is_cut) for one in verdicts.values())
     if idle:
         yield (
-            f"{count_text(idle, 'test')} with nothing to disturb: no concurrent threads, time limit, "
-            "short timer or connection"
+            f"{count_text(idle, 'test')} with nothing to disturb: no concurrent threads, "
+            "time limit, short timer or connection"
         )
     late = [test for test, one in verdicts.items() if one.is_cut and not (one.runs or one.problem)]
     if late:
