@@ -9,7 +9,8 @@ decides nothing, the application may still have work on another clock:
   until its timeout, which slows only tests that fail. A refutation would slow sound tests, so it
   waits out only a short, explicit timeout, and otherwise warns.
 - Signal timers, greenlets and threads of C libraries are invisible. If nothing is simulated, a
-  short, explicit timeout is therefore waited out even without a worker.
+  short, explicit timeout is therefore waited out even without a worker. Virtual time cannot run
+  gevent's greenlets, so a refutation beside an unfinished one is refused.
 """
 
 from __future__ import annotations
@@ -32,7 +33,7 @@ from foundation_lab.testing.following.real_time import (
     real_sleep,
     real_time_of,
 )
-from foundation_lab.testing.following.real_work import Origin, RealWork, Worker, work_of
+from foundation_lab.testing.following.real_work import Origin, RealWork, Worker, greenlets, work_of
 from foundation_lab.testing.following.run_until import (
     Ending,
     advance,
@@ -99,6 +100,7 @@ class Application:
         self._real_time.begin_check()
         self._simulated = self._simulated_now()
         self._work = RealWork(sim)
+        self._older_greenlets = greenlets()
         self._unfinished: list[Worker] | None = None  # after a wait in real time
         self._has_awaited = self._has_run_the_suite = self._block_has_simulated = False
 
@@ -156,7 +158,10 @@ class Application:
         """
         if self._is_about_components:
             return None
-        if has_waited and (reason := self._why_the_loop_stood_still(blocks=blocks_its_loop)):
+        if has_waited and (
+            reason := self._why_the_loop_stood_still(blocks=blocks_its_loop)
+            or self._why_greenlets_stood_still()
+        ):
             return Doubt(reason, Evidence.CERTAIN)
         if self._unfinished:
             return self._doubt_after_waiting(self._unfinished)
@@ -370,6 +375,19 @@ class Application:
         if self.is_simulated:
             return [each for each in workers if each.is_new]
         return [each for each in workers if each.origin is not Origin.ELSEWHERE]
+
+    def _why_greenlets_stood_still(self) -> str | None:
+        if self.is_simulated:  # a model needs none of the older ones
+            are_stalled = bool(greenlets() - self._older_greenlets)
+        else:
+            are_stalled = self._sim._coroutines.clock is not None and bool(greenlets())
+        if not are_stalled:
+            return None
+        return (
+            "gevent has unfinished greenlets, which do not run in virtual time. Join them in the "
+            "block, pass within=0 to check only the block, or run the test in real time with a "
+            f"'within' of at most {seconds(SHORT)} s."
+        )
 
     def _why_the_loop_stood_still(self, *, blocks: bool) -> str | None:
         loop = running_loop()

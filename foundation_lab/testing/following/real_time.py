@@ -22,7 +22,7 @@ from foundation_lab.simulation.kernel.instant_hooks import nothing_left
 from foundation_lab.simulation.patching.originals import CLOCKS, running_thread
 from foundation_lab.telemetry.application import EMITTING
 from foundation_lab.testing import thread_origins
-from foundation_lab.testing.following.real_work import current_task, follows
+from foundation_lab.testing.following.real_work import current_task, follows, gevent_hub
 from foundation_lab.testing.past_events import now_in_test
 
 if TYPE_CHECKING:
@@ -46,8 +46,7 @@ def real_sleep(seconds: float) -> None:
 
 def cooperative_sleep(seconds: float) -> None:
     """Sleep in real time. If this thread uses gevent, its other greenlets run meanwhile."""
-    existing_hub = getattr(sys.modules.get("gevent.hub"), "_get_hub", None)
-    if existing_hub is not None and existing_hub() is not None:
+    if gevent_hub() is not None:
         sys.modules["gevent"].sleep(seconds)
     else:
         real_sleep(seconds)

@@ -6,6 +6,7 @@ outside whether a thread is busy or what it might emit.
 
 from __future__ import annotations
 
+import gc
 import os
 import sys
 import threading
@@ -143,6 +144,24 @@ def child_processes() -> set[int | None]:
             return set(map(int, b" ".join(lists).split()))
     children: list[Any] = getattr(sys.modules.get("multiprocessing"), "active_children", list)()
     return {None, *(child.pid for child in children)}
+
+
+def gevent_hub() -> object:
+    """Return gevent's event loop for this thread, or ``None`` if the thread has not used gevent."""
+    existing_hub = getattr(sys.modules.get("gevent.hub"), "_get_hub", None)
+    return None if existing_hub is None else existing_hub()
+
+
+def greenlets() -> set[object]:
+    """Return the greenlets that gevent has yet to start or resume in this thread."""
+    hub = gevent_hub()
+    if hub is None:
+        return set()
+    from greenlet import getcurrent, greenlet  # noqa: PLC0415  (gevent has loaded it)
+
+    # gevent keeps no list of them. They are true from when they are scheduled until they end.
+    found = (each for each in gc.get_objects() if issubclass(type(each), greenlet))
+    return {each for each in found if each.parent is hub and each} - {getcurrent()}
 
 
 def work_of(loop: Any) -> Iterator[tuple[object, str]]:
