@@ -19,9 +19,6 @@ if TYPE_CHECKING:
 _MUTED: Final[list[int]] = []
 """The thread of each open block that forbids notifications."""
 
-SENT: Final = [0]
-"""Grows whenever a notifier that may contact someone gets a notification."""
-
 
 @contextmanager
 def notifying(*, is_allowed: bool) -> Iterator[None]:
@@ -41,8 +38,3 @@ def may_notify() -> bool:
     """Return whether neither this thread nor a model that it works for is muted."""
     threads = [this_thread(), *(scope.thread for scope in scopes("model"))]
     return not any(thread in _MUTED for thread in threads)
-
-
-def note_notification() -> None:
-    """Count a notification in `SENT`, unless it is muted."""
-    SENT[0] += may_notify()

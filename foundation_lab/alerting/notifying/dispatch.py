@@ -11,7 +11,7 @@ from foundation_lab.alerting.on_events.alert import description_of, labels_of
 from foundation_lab.alerting.templates import Template
 from foundation_lab.errors import warn_without_failing
 from foundation_lab.telemetry.masking import message_of
-from foundation_lab.telemetry.muting import may_notify, note_notification
+from foundation_lab.telemetry.muting import may_notify
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
@@ -61,8 +61,6 @@ class Dispatcher:
         if not (may_notify() or _only_keeps(notifier)):
             self._warn_of_skipping(notifier.name)
             return True
-        if type(notifier) is not InMemoryNotifier:  # a subclass may send when it is flushed
-            note_notification()
         notification = notification_of(delivery, rules, self._epoch)
         return self._succeeds(notifier, lambda: notifier.notify(notification))
 

@@ -14,7 +14,7 @@ from foundation_lab.errors import with_tls_remedy
 from foundation_lab.output.http_logs import unlogged
 from foundation_lab.output.retry_after import retry_after
 from foundation_lab.telemetry.masking import MASK, without_known, without_passwords
-from foundation_lab.telemetry.muting import may_notify, note_notification
+from foundation_lab.telemetry.muting import may_notify
 from foundation_lab.units.quantities import seconds
 
 if TYPE_CHECKING:
@@ -120,7 +120,6 @@ class HttpNotifier:
     def notify(self, notification: Notification) -> None:
         """Keep a notification for the next flush."""
         if may_notify():  # or else a later run with this notifier would send it
-            note_notification()
             self.pending.append(notification)
 
     def flush(self) -> None:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import warnings
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, field
 from functools import cached_property
@@ -37,12 +36,6 @@ _FIXTURES = pytest.StashKey[tuple[Any, Any]]()
 
 _OWN_CLOCK = pytest.StashKey[bool]()
 """Whether the later rounds of an unchanged test have simulations of their own."""
-
-_HAS_NOTIFIED = pytest.StashKey["Round"]()
-"""The first round of a test that sent a notification, until the test is reported."""
-
-NEEDS_NOTIFIERS = pytest.StashKey[bool]()
-"""Whether a test's result changes if its notifiers are not called."""
 
 
 @dataclass
@@ -102,54 +95,9 @@ def run_round(
     if watch is not None:
         bench.watch = watch
     bench.has_own_clock = can_have_own_clock(item, trial, plan)
-    done = _run_notifying_once(bench, item, nextitem, is_compared=is_compared)
+    done = run_on(bench, item, nextitem, is_compared=is_compared)
     item.stash.setdefault(_FIRST, bench.watch)
     return done
-
-
-def _run_notifying_once(bench: Bench, item: Any, nextitem: Any, *, is_compared: bool) -> Round:
-    """Run a round, which is muted if an earlier one has notified and the test cannot tell.
-
-    Rounds stay unmuted up to the first notification, so that a test which expects none still fails
-    for the seed that has one.
-    """
-    from foundation_lab.telemetry.muting import SENT, may_notify, notifying  # noqa: PLC0415  (heavy)
-
-    earlier = item.stash.get(_HAS_NOTIFIED, None)
-    if earlier is not None and NEEDS_NOTIFIERS not in item.stash and may_notify():
-        with warnings.catch_warnings(record=True), notifying(is_allowed=False):
-            item.stash[NEEDS_NOTIFIERS] = _differs_when_muted(
-                earlier, item, is_compared=is_compared
-            )
-    sent = SENT[0]
-    with notifying(is_allowed=earlier is None or item.stash.get(NEEDS_NOTIFIERS, False)):
-        done = run_on(bench, item, nextitem, is_compared=is_compared)
-    if SENT[0] != sent:
-        item.stash.setdefault(_HAS_NOTIFIED, done)
-    return done
-
-
-def _differs_when_muted(earlier: Round, item: Any, *, is_compared: bool) -> bool:
-    """Repeat a round while the caller mutes it, and return whether that changes its result."""
-    from foundation_lab.testing.plugin import comparison  # noqa: PLC0415  (heavy)
-
-    def repeat() -> Round:
-        bench = Bench(earlier.bench.trial, earlier.bench.plan, is_a_round=True)
-        bench.has_own_clock = earlier.bench.has_own_clock
-        return run_on(bench, item, item.parent, is_compared=is_compared)
-
-    def differ(one: Round, other: Round, outcome: Callable[[Round], str]) -> bool:
-        left, right = (
-            (outcome(each), comparison.recordings(each) if is_compared else [])
-            for each in (one, other)
-        )
-        return comparison.what_differs(left, right) is not None
-
-    muted = repeat()
-    if not differ(earlier, muted, comparison.outcome):
-        return False
-    # A nondeterministic test differs anyway. Messages are left out, as they may show addresses.
-    return not differ(muted, repeat(), lambda done: str(done.failed))
 
 
 def set_up_again(item: Any, plan: Plan) -> Round | None:
@@ -199,8 +147,7 @@ def can_have_own_clock(item: Any, trial: Trial, plan: Plan) -> bool:
     if _FIRST not in item.stash:
         if not trial.explores:
             return False
-        bench = Bench(trial, plan, is_a_round=True)
-        first = _run_notifying_once(bench, item, item.parent, is_compared=False)
+        first = run_on(Bench(trial, plan, is_a_round=True), item, item.parent)
         item.stash[_FIRST] = first.bench.watch
     if _OWN_CLOCK not in item.stash:
         session = item.config.pluginmanager.get_plugin(SESSION)
@@ -208,7 +155,7 @@ def can_have_own_clock(item: Any, trial: Trial, plan: Plan) -> bool:
         is_free = not (has_lasting_loop or session.has_lasting_threads)
         if is_free and session.has_idle_threads:  # only a round shows whether the test needs them
             bench = Bench(plan.trials[0], plan, is_a_round=True, has_own_clock=True)
-            is_free = not _run_notifying_once(bench, item, item.parent, is_compared=False).broken
+            is_free = not run_on(bench, item, item.parent).broken
         item.stash[_OWN_CLOCK] = is_free
     return item.stash[_OWN_CLOCK]  # type: ignore[no-any-return]
 
@@ -279,9 +226,8 @@ def log_reports(item: Any, reports: list[pytest.TestReport]) -> None:
     with _fixtures_restored(item):
         for report in reports:
             hook.pytest_runtest_logreport(report=report)
-    for key in (_FIXTURES, _HAS_NOTIFIED):
-        if key in item.stash:
-            del item.stash[key]
+    if _FIXTURES in item.stash:
+        del item.stash[_FIXTURES]
     hook.pytest_runtest_logfinish(nodeid=item.nodeid, location=item.location)
 
 

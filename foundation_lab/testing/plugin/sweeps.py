@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from foundation_lab.testing.plugin.repetitions import (
@@ -59,12 +58,10 @@ def swept(item: Any, plan: Plan, nextitem: Any) -> Round:
 
 def run_and_keep(item: Any, plan: Plan, nextitem: Any, folder: str) -> None:
     """Run a test once, and save its result for another run of pytest."""
-    from foundation_lab.telemetry.muting import notifying  # noqa: PLC0415
-    from foundation_lab.testing.plugin.comparison import outcome  # noqa: PLC0415
-    from foundation_lab.testing.plugin.determinism.subprocess_run import MAY_NOTIFY, keep_round  # noqa: PLC0415
+    from foundation_lab.testing.plugin.determinism.comparison import outcome  # noqa: PLC0415
+    from foundation_lab.testing.plugin.determinism.subprocess_run import keep_round  # noqa: PLC0415
 
-    with notifying(is_allowed=Path(folder, MAY_NOTIFY).exists()):
-        done = run_round(item, plan.trials[0], plan, nextitem)
+    done = run_round(item, plan.trials[0], plan, nextitem)
     keep_round(folder, item.nodeid, done, outcome(done))
     log_reports(item, done.reports)
 

@@ -1,5 +1,5 @@
 """Implements ``--lab-check-determinism`` and ``--lab-flaky``.
 
 Start with `checks`, which reruns a test both in this process and in another (`subprocess_run`).
-`plugin.comparison` then looks for differences between the runs.
+`comparison` then looks for differences between the runs.
 """

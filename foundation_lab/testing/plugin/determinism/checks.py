@@ -5,7 +5,7 @@ from __future__ import annotations
 from contextlib import nullcontext
 from typing import TYPE_CHECKING, Any
 
-from foundation_lab.testing.plugin.comparison import (
+from foundation_lab.testing.plugin.determinism.comparison import (
     OTHER_HASHES,
     outcome,
     recordings,
@@ -62,7 +62,7 @@ def compared(item: Any, one: Any, other: Any, suspects: dict[str, None]) -> str 
     if difference is not None:
         lines = list(suspects) or list(UNSEEN)
         return _message("two runs with the same seed differ", difference, lines)
-    subprocess_run = subprocess_run_of(item, one[0])
+    subprocess_run = subprocess_run_of(item.session, item.nodeid)
     there = subprocess_run.result(item.nodeid)
     if there is None:
         return f"the run with a different hash seed produced no result\n{subprocess_run.complaint}"
@@ -137,7 +137,7 @@ def judged(item: Any, same: list[Round], explored: list[Round]) -> tuple[str, st
         difference = what_differs(first, other)
         if difference is not None:
             return "nondeterministic", f"two runs with the same seed differ: {difference}"
-    there = subprocess_run_of(item, first[0]).result(item.nodeid)
+    there = subprocess_run_of(item.session, item.nodeid).result(item.nodeid)
     if there is not None and (difference := what_differs(first, there)):
         return "hash-dependent", f"with a different hash seed, {difference}"
     different = [done for done in explored if outcome(done) != first[0]]

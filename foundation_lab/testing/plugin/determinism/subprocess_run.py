@@ -11,9 +11,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from foundation_lab.output.scratch import Scratch
-from foundation_lab.telemetry.muting import SENT
 from foundation_lab.testing.plugin.name_conflicts import PLUGIN
-from foundation_lab.testing.plugin.repetitions import NEEDS_NOTIFIERS
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -23,9 +21,6 @@ if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
     from foundation_lab.testing.plugin.repetitions import Round
 
-MAY_NOTIFY = "may_notify"
-"""The file in the folder of the results that lets the other process send notifications."""
-
 
 class SubprocessRun:
     """The results of tests, given by their node ids, under another hash seed.
@@ -33,11 +28,8 @@ class SubprocessRun:
     All tests run in one process, which starts when the first result is requested.
     """
 
-    def __init__(
-        self, config: pytest.Config, nodeids: list[str], *, notifies: bool = False
-    ) -> None:
+    def __init__(self, config: pytest.Config, nodeids: list[str]) -> None:
         self._config = config
-        self._notifies = notifies
         self._nodeids = nodeids
         self._scratch: Scratch | None = None
         self.complaint = ""
@@ -58,8 +50,6 @@ class SubprocessRun:
         if self._scratch is None:
             self._scratch = Scratch.temporary()
             self._config.add_cleanup(self._scratch.remove)
-            if self._notifies:
-                (self._scratch.folder / MAY_NOTIFY).touch()
             done = subprocess.run(  # noqa: S603  (pytest, with the options of this run)
                 list(self._command(str(self._scratch.folder))),
                 cwd=self._config.invocation_params.dir,
@@ -78,7 +68,7 @@ class SubprocessRun:
 
     def _command(self, folder: str) -> Iterator[str]:
         config = self._config
-        yield from (sys.executable, "-m", "pytest", "-q", "--maxfail=0", "-p", "no:cacheprovider")
+        yield from (sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider")
         yield from ("--rootdir", str(config.rootpath), f"--lab-keep={folder}")
         if config.inipath is not None:
             yield from ("-c", str(config.inipath))
@@ -98,7 +88,7 @@ class SubprocessRun:
 
 def keep_round(folder: str, nodeid: str, done: Round, outcome: str) -> None:
     """Save the outcome and recordings of a test for the run of pytest that requested them."""
-    from foundation_lab.testing.plugin.comparison import recordings  # noqa: PLC0415
+    from foundation_lab.testing.plugin.determinism.comparison import recordings  # noqa: PLC0415
 
     place = Path(folder) / key(nodeid)
     kept = recordings(done)
@@ -119,23 +109,7 @@ def other_hash_seed() -> str:
     return "2" if os.environ.get("PYTHONHASHSEED") == "1" else "1"
 
 
-def subprocess_run_of(item: Any, outcome: str) -> SubprocessRun:
-    """Return the run that has a test's result. It is muted, unless the test may need notifiers.
-
-    Args:
-        item: The test.
-        outcome: Its outcome in this process.
-    """
-    if not item.stash.get(NEEDS_NOTIFIERS, False):
-        muted = _muted_run(item.session, item.nodeid)
-        # A wider fixture may have notified for the test, which no round here has repeated.
-        there = muted.result(item.nodeid) if SENT[0] else None
-        if there is None or there[0] == outcome:
-            return muted
-    return SubprocessRun(item.config, [item.nodeid], notifies=True)
-
-
-def _muted_run(session: Any, nodeid: str) -> SubprocessRun:
+def subprocess_run_of(session: Any, nodeid: str) -> SubprocessRun:
     """Return the results of all tests of a session, or of one test in a worker of pytest-xdist."""
     if hasattr(session.config, "workerinput"):
         return SubprocessRun(session.config, [nodeid])

@@ -79,11 +79,11 @@ def what_differs(
     one: tuple[str, list[Recording]], other: tuple[str, list[Recording]]
 ) -> str | None:
     """Return the first difference between the outcomes and recordings of two rounds, if any."""
+    from foundation_lab.recording.difference import first_difference  # noqa: PLC0415  (heavy)
+
     if len(one[1]) != len(other[1]):
         return f"the number of simulations changed from {len(one[1])} to {len(other[1])}"
     for left, right in zip(one[1], other[1], strict=True):
-        from foundation_lab.recording.difference import first_difference  # noqa: PLC0415  (needs polars)
-
         difference = first_difference(left, right)
         if difference is not None:
             return str(difference)
