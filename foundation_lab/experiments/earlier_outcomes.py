@@ -5,7 +5,8 @@ follow here. What only events could correct stays as it is, with a caution that 
 measured. The file is never changed.
 
 They also inferred a SimPy model's journeys, its failures and the roles of its stores. An outcome
-has no events from which to measure them again, so such figures become unknown.
+has no events from which to measure them again, so such figures become unknown. So do the
+utilisations after a crash.
 """
 
 from __future__ import annotations
@@ -24,11 +25,14 @@ from foundation_lab.experiments.requested import REQUESTED
 from foundation_lab.measures.metrics import LATENCIES, METRICS
 from foundation_lab.recording.objectives import names
 from foundation_lab.recording.schema import Caution
+from foundation_lab.telemetry.events import replica
 from foundation_lab.telemetry.events.queue import Refused
 from foundation_lab.telemetry.events.service import Restarted, Stopped
 from foundation_lab.telemetry.events.simpy import has_simpy_events
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from foundation_lab.analytics.objectives.verdicts import Verdict
     from foundation_lab.experiments.outcome import Figure
 
@@ -55,12 +59,12 @@ _WITHOUT_REFUSALS: Final = Caution(
 _UNTIL_CRASH: Final = Caution(
     "utilisation_until_crash",
     "An earlier version saved these runs. Its utilisations left out the time after a final crash, "
-    "and the slots of a crashed consumer",
+    "and the slots of a crashed consumer, so they are unknown in runs with such a crash",
     _RERUN,
 )
 _WINDOWS_BY_END: Final = "An earlier version saved these runs; their failures are dated by the end."
 _WITH_FAILURES: Final = "an earlier version counted failures as throughput; run the model again"
-
+_WITHOUT_DOWNTIME: Final = "an earlier version left out the time after a crash; run the model again"
 
 _GUESSED: Final = "an earlier version guessed this; run the model again"
 _OF_ROLES: Final = ("utilisation", "mean_hold", "pool_size")
@@ -100,6 +104,8 @@ def upgraded(stored: dict[str, Any], *, has_warm_up: bool = False) -> Outcome:
     stops, restarts = (outcome.events.get(each.event_name, 0) for each in (Stopped, Restarted))
     if outcome.usage and stops > (0 if outcome.consumers else restarts):
         outcome.cautions += (_UNTIL_CRASH,)
+        removals = outcome.events.get(replica.Stopped.event_name, 0)
+        outcome = _without_utilisations(outcome, stops - removals, restarts)
     if any(window.failed for windows in outcome.windows.values() for window in windows):
         outcome.advisories += (_WINDOWS_BY_END,)
     return outcome
@@ -174,6 +180,19 @@ def _judged_again(verdict: Verdict, outcome: Outcome) -> Verdict:
     return replace(verdict, **judgement._asdict())
 
 
+def _without_utilisations(outcome: Outcome, crashes: int, restarts: int) -> Outcome:
+    """Return an outcome without those that a crash may have raised; it does not say whose."""
+    queues = {each.name for each in outcome.consumers}
+
+    def is_affected(metric: str) -> bool:
+        whose, key = names.split(metric)
+        is_of_service = metric in outcome.usage and metric not in outcome.measured
+        harmless = 0 if whose in queues else restarts
+        return key == "utilisation" and is_of_service and crashes > harmless
+
+    return _without(outcome, is_affected, _WITHOUT_DOWNTIME)
+
+
 def _without_guesses(outcome: Outcome) -> Outcome:
     """Return an outcome whose guessed figures have no value, so that they meet no limit."""
     if outcome.is_observed or not has_simpy_events(outcome.events):
@@ -189,25 +208,35 @@ def _without_guesses(outcome: Outcome) -> Outcome:
         is_store = f"{whose}.mean_put_wait" in outcome.figures
         return whose not in declared if names.is_of_work(key) else is_store and key in _OF_ROLES
 
+    outcome = _without(outcome, is_guess, _GUESSED)
+    samples = {f"{work.name}.latency" for work in journeys}
+    return replace(
+        outcome,
+        samples={name: each for name, each in outcome.samples.items() if name not in samples},
+        journeys=() if journeys else outcome.journeys,
+        doubts={name: each for name, each in outcome.doubts.items() if name in declared},
+    )
+
+
+def _without(outcome: Outcome, is_wrong: Callable[[str], bool], reason: str) -> Outcome:
+    """Return an outcome in which some metrics have no value and no verdict."""
+
     def judged(verdict: Verdict) -> Verdict:
-        if is_guess(verdict.name):
-            return replace(verdict, observed=None, met=False, undecided=_GUESSED)
+        if is_wrong(verdict.name):
+            return replace(verdict, observed=None, met=False, undecided=reason)
         return verdict
 
     verdicts = tuple(map(judged, outcome.verdicts))
-    figures = {name: None if is_guess(name) else value for name, value in outcome.figures.items()}
+    figures = {name: None if is_wrong(name) else value for name, value in outcome.figures.items()}
     if verdicts != outcome.verdicts:
         figures[MET] = False
-    guessed = {name for name in outcome.readings if is_guess(name)}
-    samples = {REQUESTED + name for name in guessed}
-    samples |= {f"{work.name}.latency" for work in journeys}
+    wrong = {name for name in outcome.readings if is_wrong(name)}
+    samples = {REQUESTED + name for name in wrong}
     return replace(
         outcome,
         figures=figures,
-        usage={name: None if is_guess(name) else value for name, value in outcome.usage.items()},
-        readings=outcome.readings | dict.fromkeys(guessed, Reading(None, obstacle=_GUESSED)),
+        usage={name: None if is_wrong(name) else value for name, value in outcome.usage.items()},
+        readings=outcome.readings | dict.fromkeys(wrong, Reading(None, obstacle=reason)),
         samples={name: each for name, each in outcome.samples.items() if name not in samples},
         verdicts=verdicts,
-        journeys=() if journeys else outcome.journeys,
-        doubts={name: each for name, each in outcome.doubts.items() if name in declared},
     )

@@ -6,6 +6,7 @@ import tarfile
 import polars as pl
 import pytest
 
+import foundation_lab as fl
 from foundation_lab import lab
 from tests.released.releases import HERE
 
@@ -73,6 +74,47 @@ def test_utilisation_that_ended_with_a_crash_says_so(earlier, restarts, kinds):
         outcome["events"]["foundation.service.restarted"] = restarts
     file.write_text(json.dumps(content), encoding="utf-8")
     assert kinds_of_cautions(lab.load(earlier / "failing")) == kinds
+
+
+@pytest.mark.parametrize("ending", [None, "service.restarted", "replica.stopped"])
+def test_utilisation_is_unknown_if_a_service_stayed_down(earlier, ending):
+    before = lab.load(earlier / "failing")
+    (metric,) = (name for name in before.runs[0].finished[0].usage if name.endswith("utilisation"))
+    file = earlier / "failing" / "last_results.json"
+    content = json.loads(file.read_bytes())
+    content["limits"] = [[metric, 1.0, True]]
+    for outcome in content["settings"][0]["outcomes"]:
+        outcome["events"] |= {
+            f"foundation.{name}": 1 for name in ("service.stopped", ending) if name
+        }
+    file.write_text(json.dumps(content), encoding="utf-8")
+    results = lab.load(earlier / "failing")
+    stored = before.summary(metric)["estimate"].item()
+    assert results.summary(metric)["estimate"].item() == (stored if ending else None)
+    assert results.objective_table()["verdict"][-1] == ("met" if ending else "no verdict")
+    assert results.frame["p99"].equals(before.frame["p99"])
+
+
+@pytest.mark.parametrize(
+    ("version", "slot_seconds", "expected"), [("0.10.0", 10, None), ("0.11.0", 20, 0.25)]
+)
+def test_stored_aggregates_have_no_utilisation_that_ended_with_a_crash(
+    tmp_path, version, slot_seconds, expected
+):
+    sim = fl.Simulation(1, keep="aggregates")
+    db, cache = (fl.Backend(sim, name, service_time=5) for name in ("db", "cache"))
+    for service in (db, cache):
+        fl.Workload(sim, f"{service.name}_users", fl.timestamps([0]), service.request)
+    fl.inject(sim, db, fl.Crash(start=10))
+    sim.run(until=20)
+    file = sim.aggregates.save(tmp_path / "aggregates.json")
+    content = json.loads(file.read_bytes())
+    content["versions"]["foundation-lab"] = version
+    content["facts"]["resources"][0]["slot_seconds"] = slot_seconds
+    file.write_text(json.dumps(content), encoding="utf-8")
+    results = lab.sweep(lambda seed: lab.Aggregates.load(file), seeds=1, workers=0)
+    summary = results.summary(["db.utilisation", "cache.utilisation"])
+    assert summary["estimate"].to_list() == [expected, 0.25]
 
 
 def test_resuming_repeats_the_runs_with_earlier_definitions(earlier):

@@ -7,6 +7,7 @@ for runs that keep only aggregates. For the latter, it uses no dataframes.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 from itertools import compress
 from typing import Any, Final
@@ -19,6 +20,7 @@ from foundation_lab.analytics.usage.sources import SOURCES, Source, named, numbe
 from foundation_lab.analytics.usage.statistics import as_rows
 from foundation_lab.recording.aggregates.aggregates import Aggregates
 from foundation_lab.recording.events import Events
+from foundation_lab.telemetry.events.service import Stopped
 from foundation_lab.telemetry.resource_facts import (
     BUFFERED,
     GRANTED,
@@ -42,6 +44,8 @@ def rows_of_totals(run: Events | Aggregates) -> list[dict[str, Any]]:
         for name in ("since", "capacity", "slot_seconds", "work", "busy_seconds")
     )
     age = run.facts.until - since
+    if Stopped.event_name in run.counts and _leaves_out_downtime(run):
+        slot_seconds[~np.isclose(slot_seconds, capacity * age)] = np.nan
     busy = np.where(np.isnan(work), seconds[HOLDING] - seconds[BUFFERED], work)
     after_grant = (seconds[HOLDING] - busy).round(9).clip(0)
     busy = np.where(np.isnan(of_workers), busy, of_workers)
@@ -64,6 +68,11 @@ def rows_of_totals(run: Events | Aggregates) -> list[dict[str, Any]]:
     rows = compress(as_rows(named(stated), figures), (each.is_complete for each in stated))
     # Aggregates do not tell the resources of one manager apart.
     return [row for row in rows if row["kind"] != "tokens" or isinstance(run, Events)]
+
+
+def _leaves_out_downtime(run: Events | Aggregates) -> bool:
+    """Return whether a version up to 0.10 made the run. It did not count crashed slots."""
+    return re.match(r"0\.(\d|10)\.", run.versions.get("foundation-lab", "")) is not None
 
 
 def _by_phase(run: Events | Aggregates) -> tuple[Array, Array]:
