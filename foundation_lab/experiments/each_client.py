@@ -11,7 +11,7 @@ from collections.abc import Iterator, Sequence
 from typing import Final
 
 from foundation_lab.analytics.objectives.judge import Judgement, Reading, objection
-from foundation_lab.experiments.cautions.coverage import declared_limits
+from foundation_lab.experiments.cautions.coverage import MAYBE_RETRIED, declared_limits
 from foundation_lab.experiments.metrics import Limit, Metric, names_of_journeys
 from foundation_lab.experiments.outcome import Outcome
 from foundation_lab.recording.objectives import names
@@ -33,6 +33,8 @@ class ClientLimit(Limit):
         if has_clients and whose not in outcome.streams and not needs_traffic:
             return Judgement(met=True, undecided="no requests in some runs")
         judgement = super().judge(metric, outcome)
+        if not (judgement.met or judgement.undecided) and outcome.may_have_retried(whose):
+            return Judgement(met=False, undecided=MAYBE_RETRIED)
         # When all users of a closed loop hang, few journeys fail. Only its requests show the stall.
         for client in outcome.clients if outcome.journeys else ():
             if judgement.met and whose == names.join(outcome.journeys[0].name, client.name):

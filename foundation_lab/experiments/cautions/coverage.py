@@ -7,7 +7,7 @@ the user did set. Giving it one, however low, declares that its losses are inten
 In a sweep, gate or search, a loss is a miss if the limits were meant to catch it: a limit on errors
 names no stream, or the stream has only a limit on latency, which it could meet by failing. A fault
 sweep looks for any harm, so it counts every `Gap`, such as a backlog. An attempt that something
-else makes good is never more than a caution.
+else makes good is never more than a caution. If aggregates leave that open, there is no verdict.
 """
 
 from __future__ import annotations
@@ -35,6 +35,9 @@ from foundation_lab.telemetry.events import queue
 from foundation_lab.units.formatting import count_text, duration_text, number_text, share_text
 from foundation_lab.units.model_time import TimeUnit
 
+MAYBE_RETRIED: Final = "aggregates do not show whether requests retried them"
+"""The reason why failed sessions give no verdict on lost work."""
+
 _WITHOUT_A_LIMIT: Final = 0.05
 """The share that may fail if no limit suggests another. The value is a convention."""
 
@@ -55,13 +58,15 @@ class Gap(Note):
     """A caution on lost or unfinished work, with a `limit` that would have noticed it.
 
     It `is_miss` if the user's limits were meant to catch it. It `may_be_chance` if further seeds
-    could still bring the loss within that limit.
+    could still bring the loss within that limit. It `is_undecided` if only events could show
+    whether anything was lost.
     """
 
-    __slots__ = ("is_miss", "limit", "may_be_chance")
+    __slots__ = ("is_miss", "is_undecided", "limit", "may_be_chance")
 
     limit: Limit
     is_miss: bool
+    is_undecided: bool
     may_be_chance: bool
 
     @classmethod
@@ -69,7 +74,7 @@ class Gap(Note):
         """Return a caution with an upper limit."""
         gap = cls(note.statement, note.advice)
         gap.limit, gap.is_miss = Limit(metric, at_most, is_upper=True), is_miss
-        gap.may_be_chance = False
+        gap.is_undecided = gap.may_be_chance = False
         return gap
 
 
@@ -376,7 +381,13 @@ class _StreamCheck:
             return self._note(statement, "success")
         if not self._should_be_caught(max(final)):
             return self._on_losses(self._note(statement, "success"))
-        gap = self._on_losses(Note(statement, self._remedy()), is_miss=True)
+        remedy = self._remedy()
+        is_undecided = all(run.may_have_retried(self.stream.name) for run, _ in self._runs)
+        if is_undecided:
+            statement += f", but {MAYBE_RETRIED}"
+            remedy = f"""to find out, use {code('Simulation(keep="events")')}. Or, {remedy}"""
+        gap = self._on_losses(Note(statement, remedy), is_miss=True)
+        gap.is_undecided = is_undecided
         gap.may_be_chance = not self._is_too_much(final, clearly=True)
         return gap
 
@@ -387,10 +398,7 @@ class _StreamCheck:
             return f"if that is intended, give {metric} an objective that ends before the stall."
         worst = max((_lost(one) + one.unknown) / one.count for _, one in self._runs if one.count)
         limit = {names.join(self.stream.name, "error_rate"): f"{math.ceil(100 * worst)}%"}
-        advice = f"if that is intended, allow it with {code(f'at_most={limit}')}."
-        if self._may_be_retried(self._runs[0][0]):
-            advice += " If requests retry them, keep the model's events."
-        return advice
+        return f"if that is intended, allow it with {code(f'at_most={limit}')}."
 
     def _is_too_much(self, lost: Sequence[int], *, clearly: bool = False) -> bool:
         """Return whether a loss in each run is more than the nearest limit allows."""
@@ -424,11 +432,6 @@ class _StreamCheck:
             or (each.effect == "none" and each.client)
         )
         return max(self._uncovered(run, work) - sum(attempts), 0)
-
-    def _may_be_retried(self, run: Outcome) -> bool:
-        """Return whether it is sessions that requests may repeat, in a run without events."""
-        is_unplaced = self.stream.kind == SESSIONS.name and SESSIONS.name not in run.outermost
-        return is_unplaced and bool(run.clients) and not run.windows
 
     def _is_final(self, run: Outcome) -> bool:
         """Return whether its failures can be told from attempts that something else makes good."""

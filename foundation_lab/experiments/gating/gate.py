@@ -31,6 +31,7 @@ from foundation_lab.errors import (
 )
 from foundation_lab.experiments.cautions import run_length
 from foundation_lab.experiments.cautions.coverage import (
+    Gap,
     uncovered_losses,
     unserved_at_resources,
 )
@@ -66,7 +67,7 @@ from foundation_lab.experiments.running.kept_runs import keeping_no_runs
 from foundation_lab.experiments.settings import SEEDS, VARIANT, Overrides, printable
 from foundation_lab.experiments.sweep import sweep
 from foundation_lab.faults.outside import Faults
-from foundation_lab.prose import Note, plain, sentence
+from foundation_lab.prose import plain, sentence
 from foundation_lab.recording.aggregates.intervals import wilson
 from foundation_lab.recording.missing_data import IN_BRIEF, why_end_is_missing
 from foundation_lab.recording.objectives import names
@@ -230,7 +231,8 @@ def gate(
     if losses:
         implied = [ClientLimit(*gap.limit) for gap in losses]
         results = replace(results, limits=[*results.limits, *implied])
-    if (each or losses) and options.get("out") is not None and not results.interrupted:
+    is_lost = not all(gap.is_undecided for gap in losses)
+    if (each or is_lost) and options.get("out") is not None and not results.interrupted:
         results.save(options["out"], force=True)  # the sweep saved them without these limits
     changes = changes_in(overrides) if scenario else ()
     verdicts = Verdicts(results, tuple(losses), recorded is not None, changes)
@@ -410,7 +412,7 @@ class Verdicts(Result):
     """
 
     results: Results
-    _losses: tuple[Note, ...] = ()
+    _losses: tuple[Gap, ...] = ()
     _is_recorded: bool = False
     _overrides: tuple[str, ...] | None = None
     _weak_limits: tuple[str, ...] = field(default=(), init=False)
@@ -485,7 +487,9 @@ class Verdicts(Result):
             return f"passed: {objectives} met in {count_text(planned, 'run')}."
         as_written = self.objectives[: -len(self._losses)]
         if self._losses and not (self.errors or any(each.misses for each in as_written)):
-            return f"failed: {plain(self._losses[0].statement)}."
+            loss = min(self._losses, key=lambda gap: gap.is_undecided)
+            verdict = "has no verdict" if loss.is_undecided else "failed"
+            return f"{verdict}: {plain(loss.statement)}."
         misses = [miss.text for each in self.objectives for miss in each.misses.values()]
         open_questions = (TOO_LONG, *IN_BRIEF.values())
         reasons = [*misses, *self.errors]

@@ -611,7 +611,7 @@ def test_work_that_fails_only_after_the_end_is_lost_too():
 
 
 @pytest.mark.parametrize("keep", ["events", "aggregates"])
-def test_retried_session_is_lost_only_if_no_events_show_the_retry(keep):
+def test_retried_session_is_not_lost_but_only_events_show_that(keep):
     def model(seed):
         sim = Simulation(seed, keep=keep)
         registry = AgentRegistry(sim, network=Network(sim, latency=0.02, loss=0.2))
@@ -627,6 +627,12 @@ def test_retried_session_is_lost_only_if_no_events_show_the_retry(keep):
     verdicts, _ = gate(model, USUAL)
     assert verdicts.results.summary("sessions.success")["estimate"].item() < 0.9
     assert bool(verdicts) == (keep == "events")
+    expected = ["met"] if keep == "events" else ["met", "no verdict"]
+    assert [each.verdict for each in verdicts.objectives] == expected
+    with warnings.catch_warnings(action="ignore"):  # of agents that are still busy
+        results = lab.sweep(model, at_least=USUAL, seeds=2, until=40, workers=0)
+    assert results.objective_table()["verdict"].to_list() == expected
+    assert ("has no verdict" in verdicts.headline) == (keep == "aggregates")
 
 
 def test_sessions_of_a_scenario_are_lost_also_without_events():
@@ -636,6 +642,7 @@ def test_sessions_of_a_scenario_are_lost_also_without_events():
     options = {"at_least": USUAL, "until": 5, "seeds": 1, "workers": 0}
     verdicts = lab.gate("first_run", overrides=overrides, keep="aggregates", **options)
     assert missed(verdicts) == ["sessions.error_rate"]
+    assert verdicts.objectives[-1].verdict == "missed"
 
 
 def test_sweep_meets_its_limits_only_where_a_gate_passes():
