@@ -272,7 +272,7 @@ class Standstill:
     def __init__(self, env: Environment, processes: Iterable[Process]) -> None:
         self._env = env
         self._held: list[tuple[Process, Wait, float]] = []
-        ends = _ends(env)
+        ends = scheduled_ends(env)
         for process in processes:
             end = ends.get(process)
             if end is not None:
@@ -292,7 +292,7 @@ class Standstill:
         self._held.clear()
 
 
-def _ends(env: Environment) -> dict[Process, float]:
+def scheduled_ends(env: Environment) -> dict[Process, float]:
     """Return the end of the wait of each process that waits for a number of seconds."""
     ends: dict[Process, float] = {}
     for time, rank, due in env._later:

@@ -35,7 +35,7 @@ class State(IntEnum):
     OVERDUE = 5
     """It looks stuck, but could not be followed. Its outcome is unknown, which gives bounds."""
     DRAINING = 6
-    """It belongs to a backlog that was still being worked off. This too gives bounds."""
+    """It was still in service, or in a backlog that was being worked off. This too gives bounds."""
     IN_FLIGHT = 7
     """The end of the run merely cut it off, so it is not counted."""
 

@@ -9,8 +9,9 @@ Take a run of 60 s in which 56 requests finish in 0.5 s each, and four are in fl
     59.8 s   succeeds at 60.3 s      LATE_OK
 
 An outcome that was observed is final. Only the work that has not ended after two more run lengths
-needs a decision. It is stuck, with two exceptions. A backlog may still be draining. And some models
-simply end with their run, such as one that follows a timetable, which merely cuts their work off.
+needs a decision. It is stuck, with three exceptions. A backlog may still be draining. A backend may
+still be serving all of it. And some models simply end with their run, such as one that follows a
+timetable, which merely cuts their work off.
 
 Only totals are used, so a run gets the same result whether it keeps events or aggregates.
 """
@@ -65,6 +66,7 @@ class Follower:
 
     def __init__(self, suspect: Suspect, horizon: tuple[float, float], sequels: Sequels) -> None:
         self.suspect = suspect
+        self.in_service = 0  # the items still open in the end whose completion is scheduled
         self._horizon = horizon
         self._sequels = sequels
         self._ends: list[_End] = []
@@ -125,7 +127,8 @@ class Follower:
             return self._with_rest("DRAINING", now)
         served = self._served()
         if self._is_lost(served):
-            return self._with_rest("STUCK", now)
+            is_only_slow = self.in_service == self.still_open > 0
+            return self._with_rest("DRAINING" if is_only_slow else "STUCK", now)
         self._ends = served
         return self._with_rest("IN_FLIGHT", now)
 

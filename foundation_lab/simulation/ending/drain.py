@@ -24,7 +24,7 @@ from foundation_lab.output.reservation import at_first_interrupt, whole_or_inter
 from foundation_lab.recording.aggregates.aggregates import Aggregates
 from foundation_lab.recording.aggregates.followed import condensed
 from foundation_lab.recording.work.follower import Follower
-from foundation_lab.recording.work.from_aggregates import MESSAGES
+from foundation_lab.recording.work.from_aggregates import MESSAGES, REQUESTS
 from foundation_lab.recording.work.sequels import Sequels
 from foundation_lab.recording.work.suspects import bystanders_in, suspects_in
 from foundation_lab.simulation.kernel.timer import Timer
@@ -41,6 +41,7 @@ if TYPE_CHECKING:
     from foundation_lab.recording.work.from_aggregates import Trail
     from foundation_lab.recording.work.suspects import Suspect
     from foundation_lab.simulation.engine import Simulation
+    from foundation_lab.simulation.kernel.process import Process
     from foundation_lab.telemetry.record import Record
 
 _Run = TypeVar("_Run", bound="Recording | Aggregates")
@@ -51,7 +52,8 @@ _FOLLOWED_LENGTHS: Final = 2
 _LONGEST_DRAIN: Final = 1000
 """How long a failed task may wait to be awaited, in run lengths: about a day for a 90 s run.
 
-Idle time costs nothing, so it is the step limits that bound the cost.
+Idle time costs nothing, so it is the step limits that bound the cost. A service time beyond this,
+such as 1e9, stands for a hang.
 """
 
 _STEPS_WITH_ARRIVALS: Final = 10
@@ -230,6 +232,14 @@ class _DrainPhase:
         for component in components:
             if component.kind == "workload" and hasattr(component, "stop"):
                 component.stop()
+            if long_calls := getattr(type(component), "_long_calls", None):
+                due_by = self._end + _LONGEST_DRAIN * self._length
+                self._count_in_service(long_calls(component, self._end, due_by))
+
+    def _count_in_service(self, processes: list[Process]) -> None:
+        for process in processes:  # a workload gives them the name of its client
+            if follower := self._followers.get((REQUESTS, process.name)):
+                follower.in_service += 1
 
     def _note_cleared_fault(self, record: Record) -> None:
         if traits_of(record["kind"]).holds_work:

@@ -155,10 +155,30 @@ def test_overloaded_queue_that_keeps_its_order_has_no_overdue_work(keep):
 
 
 @KEEP
-@pytest.mark.parametrize(("export_time", "expected"), [(204, (0, 5)), (3600, (5, 0))])
+@pytest.mark.parametrize(
+    ("export_time", "expected"), [(204, (0, 5, 0)), (3600, (0, 0, 5)), (1e9, (5, 0, 0))]
+)
 def test_work_is_followed_for_two_run_lengths(export_time, expected, keep):
     total = outcome(keep=keep, exports=range(5, 100, 20), export_time=export_time).total
-    assert (total.stuck, total.late) == expected
+    assert (total.stuck, total.late, total.unknown) == expected
+
+
+@KEEP
+def test_job_in_service_meets_no_limit_that_it_may_miss(keep):
+    limits = {"at_least": {"success": 1}, "at_most": {"max": 100}}
+    verdicts = gate(limits, keep=keep, exports=[5], export_time=3600)
+    assert [each.verdict for each in verdicts.objectives] == ["no verdict"] * 2
+
+
+@KEEP
+@pytest.mark.parametrize(("client", "stuck"), [("web", 1), ("exports", 2)])
+def test_job_in_service_hides_no_lost_request(client, stuck, keep):
+    def one_is_lost(seed):
+        sim = shop(seed, keep, exports=[5], export_time=3600)
+        sim.call_at(10, lambda: fl.request(sim, client, sim.event))
+        return sim
+
+    assert outcome(one_is_lost).total.stuck == stuck
 
 
 @pytest.mark.parametrize("client", ["web", "exports"])
