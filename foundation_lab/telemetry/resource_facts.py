@@ -52,6 +52,9 @@ UNDECLARED: Final = "undeclared"
 WITHOUT_JOBS: Final = "without_jobs"
 """The kind of any other custom service, such as one that works in its callers' processes."""
 
+UNOBSERVED: Final = "unobserved"
+"""The kind of an entry which says that the model has SimPy resources whose use is not recorded."""
+
 
 class Membership(NamedTuple):
     """The `ResourceFacts` that a replica set knows of one of its replicas."""
@@ -143,4 +146,9 @@ def with_memberships(
 
 def measured(facts: Iterable[ResourceFacts]) -> tuple[ResourceFacts, ...]:
     """Return the facts that describe a resource, and therefore have a row in results."""
-    return tuple(each for each in facts if each.kind not in {UNDECLARED, WITHOUT_JOBS})
+    return tuple(each for each in facts if each.kind not in {UNDECLARED, WITHOUT_JOBS, UNOBSERVED})
+
+
+def has_unobserved(facts: Iterable[ResourceFacts]) -> bool:
+    """Return whether work may have waited at a SimPy resource that has no row in results."""
+    return any(each.kind == UNOBSERVED for each in facts)

@@ -111,8 +111,8 @@ def resource_usage(
     releases it, both count as its holders.
 
     In a `Simulation`, a SimPy resource is found only if an attribute or a function variable of a
-    service or workload refers to it when the run starts. `lab.record` captures the others, and
-    stores and containers.
+    service or workload refers to it when the run starts. Any other makes the bottleneck unknown.
+    `lab.record` captures them all, and stores and containers.
 
     Each queue is charged to the resource that limits it, so the bottleneck's share of the time can
     exceed its share in `lab.breakdown`, which shows where work waits. Replicas are ranked

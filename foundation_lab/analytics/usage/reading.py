@@ -50,7 +50,7 @@ from foundation_lab.recording.remembered import forget, once_per_run, remembered
 from foundation_lab.recording.traces.balancers import replicas_of
 from foundation_lab.recording.work.custom_services import doubtful_utilisations, undeclared_services
 from foundation_lab.telemetry.events.simpy import ResourceChanged, is_simpy_model
-from foundation_lab.telemetry.resource_facts import measured
+from foundation_lab.telemetry.resource_facts import has_unobserved, measured
 from foundation_lab.telemetry.store_facts import POOL, QUEUE, StoreFacts
 
 if TYPE_CHECKING:
@@ -264,6 +264,9 @@ def _bottleneck_of(
     period: tuple[float, float],
 ) -> Bottleneck:
     """Give slots to all that can be the bottleneck, take them from the rest, and search."""
+    if has_unobserved(recording.facts.resources):
+        reason = "a SimPy resource was not observed; run the model inside `with lab.record():`"
+        return Bottleneck(None, {}, (reason,))
     actors = Actors(recording)
     if history.holds_goods().any() and (known := actors.requesters(history.spans)):
         history = permits.with_loans(history, known.of_spans)

@@ -14,6 +14,7 @@ from functools import partial
 from itertools import chain, count, islice
 from types import FunctionType, MethodType
 from typing import TYPE_CHECKING, Any, Final, cast
+from weakref import ref
 
 import simpy
 from simpy.events import PENDING
@@ -30,7 +31,14 @@ from foundation_lab.simulation.watching.names import (
     is_of_model,
 )
 from foundation_lab.simulation.watching.watch import SlotWatch, other_references
-from foundation_lab.telemetry.resource_facts import GRANTED, HOLDING, WITHDRAWN, ResourceFacts
+from foundation_lab.telemetry.resource_facts import (
+    CUSTOM_SERVICE,
+    GRANTED,
+    HOLDING,
+    UNOBSERVED,
+    WITHDRAWN,
+    ResourceFacts,
+)
 
 if TYPE_CHECKING:
     from foundation_lab.simulation.component import Component
@@ -73,9 +81,17 @@ class LoggedResources:
                 number = "" if self._names[name] == 1 else f" #{self._names[name]}"
                 self._logs.append(_ResourceLog(self._sim, resource, name + number))
 
-    def facts(self) -> tuple[ResourceFacts, ...]:
-        """Return the use of each resource so far."""
-        return tuple(each.facts() for each in self._logs)
+    def facts(self, of_components: tuple[ResourceFacts, ...]) -> tuple[ResourceFacts, ...]:
+        """Return the use of all resources so far, and whether the search has missed any."""
+        sim, found = self._sim, (*of_components, *(each.facts() for each in self._logs))
+        watched = sum(ref(each._watch.resource) in sim.resources for each in self._logs)
+        # The waits at a main loop's own resources are part of those that its service declares.
+        loops = {f"{each.name}.main" for each in found if each.kind == CUSTOM_SERVICE}
+        known = sum(number for name, number in sim._resources_ever.items() if name not in loops)
+        is_recorded = sim._facts_of_simpy_model is not dict  # `lab.record` watches them all
+        if sim.components and known > watched and not is_recorded:
+            return (*found, ResourceFacts(UNOBSERVED, ""))
+        return found
 
 
 class _ResourceLog:

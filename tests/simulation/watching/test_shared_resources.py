@@ -6,9 +6,18 @@ from types import FunctionType
 import pytest
 import simpy
 
-from foundation_lab import Simulation, Workload, analytics, timestamps
+from foundation_lab import (
+    Backend,
+    Simulation,
+    Workload,
+    analytics,
+    exponential,
+    lab,
+    poisson,
+    timestamps,
+)
 from foundation_lab.simulation.watching.watch import SlotWatch
-from foundation_lab.telemetry.resource_facts import GRANTED, WITHDRAWN
+from foundation_lab.telemetry.resource_facts import GRANTED, WITHDRAWN, measured
 
 
 class Shop:
@@ -31,7 +40,7 @@ def names_found(sim, *calls):
     for number, call in enumerate(calls):
         Workload(sim, f"web{number}", timestamps([9]), call)
         sim.run(until=number + 1)
-    return [each.name for each in sim.recording.facts.resources]
+    return [each.name for each in measured(sim.recording.facts.resources)]
 
 
 @pytest.mark.parametrize(
@@ -59,6 +68,39 @@ def test_resource_is_left_out_if_it_is_in_use_foreign_or_far_away():
     used, far, foreign = simpy.Resource(sim), simpy.Resource(sim), simpy.Resource(Simulation())
     used.request()
     assert names_found(sim, partial(visit, used=used, foreign=foreign, far=[[[[[far]]]]])) == []
+
+
+def locked_database(make_lock):
+    """Return a run in which most waiting is for a lock that the first request creates."""
+    sim, locks = Simulation(1), []
+    db = Backend(sim, "db", service_time=exponential(0.07))
+
+    def visit():
+        if not locks:
+            locks.append(make_lock(sim))
+        with locks[0].request() as turn:
+            yield turn
+            yield sim.timeout(0.098)
+        yield from db.request()
+
+    Workload(sim, "web", poisson(10), visit)
+    sim.run(until=40)
+    return sim.recording
+
+
+@pytest.mark.parametrize("make_lock", [simpy.Resource, Simulation.Resource], ids=["plain", "own"])
+def test_resource_that_was_not_found_leaves_the_bottleneck_and_the_waits_unknown(make_lock):
+    run = locked_database(make_lock)
+    assert analytics.resource_usage(run).select("resource", "is_bottleneck").rows() == [
+        ("db", None)
+    ]
+    assert sum("lab.record()" in each for each in lab.breakdown(run).cautions) == 1
+
+
+def test_recording_block_finds_that_resource():
+    with lab.record() as runs:
+        locked_database(simpy.Resource)
+    assert analytics.resource_usage(runs[0]).filter("is_bottleneck")["kind"].item() == "resource"
 
 
 def test_found_resource_has_the_waits_of_those_who_got_it_and_of_those_who_left():

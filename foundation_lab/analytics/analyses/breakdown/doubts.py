@@ -15,6 +15,9 @@ UNDECLARED_JOBS: Final = "undeclared jobs"
 PLAIN_EVENT: Final = "plain event"
 """A SimPy process waited for an event, which may end a queue as well as another's work."""
 
+UNOBSERVED_RESOURCE: Final = "unobserved resource"
+"""The model's own code may have waited at a SimPy resource whose use is not recorded."""
+
 CALL_OF_PROCESS: Final = "call of process"
 """A SimPy process called a service outside any request, so the call cannot be followed."""
 
@@ -48,6 +51,10 @@ _CAUSES_AND_REMEDIES: Final = {
             'mark the entity with `with telemetry.span("entity"):`, and each wait inside it with '
             '`with telemetry.span("entity.wait"):`'
         ),
+    ),
+    UNOBSERVED_RESOURCE: (
+        "a SimPy resource was not observed",
+        "run the model inside `with lab.record():`",
     ),
     CALL_OF_PROCESS: (
         "SimPy processes call services outside any request",

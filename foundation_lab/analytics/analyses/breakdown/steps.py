@@ -25,6 +25,7 @@ from foundation_lab.analytics.calls.groups import balancers
 from foundation_lab.measures.items import ROUNDING
 from foundation_lab.recording.entities.steps import STEP_SCHEMA
 from foundation_lab.recording.work.custom_services import undeclared_services
+from foundation_lab.telemetry.resource_facts import has_unobserved
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence
@@ -53,6 +54,7 @@ def _steps(recording: Events, journeys: pl.DataFrame, tree: Tree, paths: _Paths)
     The replicas behind a load balancer count as one stage, as in the service map.
     """
     undeclared = undeclared_services(recording)
+    may_hide_waits = has_unobserved(recording.facts.resources)
 
     def stage(step: Node) -> object:
         """Return the name to list a step under. Only known service may get that of its caller."""
@@ -60,6 +62,8 @@ def _steps(recording: Events, journeys: pl.DataFrame, tree: Tree, paths: _Paths)
         return step["stage"] if is_own else step.get("shown_as", step["stage"])
 
     def doubt(step: Node) -> object:
+        if may_hide_waits and not step["is_waiting"] and step.get("kind") != "backend":
+            return doubts.UNOBSERVED_RESOURCE
         is_undeclared = step["stage"] in undeclared and not step["is_waiting"]
         return doubts.UNDECLARED_JOBS if is_undeclared else step.get("doubt")
 
