@@ -28,7 +28,7 @@ RELEASED = {
     "delayed_reminders": {"started": 154, "finished": 154, "p50": 0.0648836, "max": 0.41608},
     "gathered_exceptions": {"started": 19, "finished": 17, "p50": 1, "max": 1},
     "task_that_is_awaited_later": {"started": 19, "finished": 17, "p50": 1, "max": 1},
-    "websockets": {"started": 206, "finished": 180, "p50": 0.07063, "max": 0.41608},
+    "websockets": {"started": 206, "finished": 180},
     "manual_reviews": {"started": 274, "finished": 249},
 }
 """The figures of version 0.5.0 for the seed 1, without the latencies that left out late work."""
@@ -69,7 +69,7 @@ def test_healthy_model_passes_and_keeps_its_values(name):
 
 
 @pytest.mark.parametrize("name", LONG_ENOUGH)
-def test_only_jobs_that_outlast_two_further_run_lengths_count_as_stuck(name):
+def test_jobs_that_outlast_two_further_run_lengths_are_stuck_unless_a_backend_serves_them(name):
     model = MODELS[name]
     results = lab.sweep(model, seeds=[1], until=LENGTHS[model], workers=0)
     assert_released(name, results)
@@ -78,7 +78,9 @@ def test_only_jobs_that_outlast_two_further_run_lengths_count_as_stuck(name):
     longer = model(seed=1)
     longer.run(until=3 * length)
     ended = (longer.recording.requests["start"] < length).sum()
-    assert results.summary("stuck")["estimate"].item() == RELEASED[name]["started"] - ended > 0
+    left, total = RELEASED[name]["started"] - ended, results.runs[0].finished[0].total
+    assert left > 0
+    assert (total.stuck, total.unknown) == ((0, left) if name == "websockets" else (left, 0))
     checked_gate(name, seeds=[1])
 
 
