@@ -252,6 +252,7 @@ def _check_metrics(row, stream, start, end, until):
             del row[f"p{percent}"]
         return
     if row["count"].value:
+        require(isinstance(row["error rate"], Figure), "only bounds for known outcomes")
         row["error rate"].equals(1 - len(tally.latencies) / row["count"].value)
     for percent in (50, 95, 99) if len(tally.latencies) else ():
         row[f"p{percent}"].equals(tally.quantile(percent / 100))
