@@ -58,7 +58,8 @@ def check(
 
     Raises:
         InvalidFile: If the model is invalid, or the file contains no telemetry.
-        InvalidRecording: If the traces have no requests to an entry point of the model.
+        InvalidRecording: If the traces have no requests to an entry point of the model, or do not
+            say which ones failed.
         ValueError: If the scenario was not learned from traces, or an argument is out of range.
 
     Examples:

@@ -35,8 +35,8 @@ def learn(
         A `Model` to pass to `run` or `sweep`. Its `save` method writes it as a scenario file.
 
     Raises:
-        InvalidRecording: If the recording has no calls, or more concurrent ones than `users` could
-            have sent.
+        InvalidRecording: If the recording has no calls, does not say which ones failed, or has more
+            concurrent ones than `users` could have sent.
         InvalidFile: If the file contains no telemetry.
         ValueError: If `form`, `sample_rate`, `max_requests` or `users` is invalid.
 

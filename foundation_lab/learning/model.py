@@ -268,6 +268,7 @@ class Model:
         self.name = valid_name(recording.facts.name, set())
         self.form = form
 
+        _refuse_unknown_outcomes(recording)
         recording, of_period = _choose_normal_period(recording)
         refuse_batches(recording)
         is_imported = bool(recording.facts.files)
@@ -588,6 +589,19 @@ def _pause_collections() -> Iterator[None]:
     finally:
         if was_enabled:
             gc.enable()
+
+
+def _refuse_unknown_outcomes(recording: Recording) -> None:
+    """Raise `InvalidRecording` for a log without statuses, whose model would never fail.
+
+    Forecasts cannot call their error rate unknown instead: verdicts on latency rely on it to notice
+    that a timeout or a full queue has dropped most requests.
+    """
+    if notes := recording.facts.unknown_outcomes:
+        raise InvalidRecording(
+            f"A model needs to know which calls failed. {notes[0]}. To declare them, pass "
+            "lab.read(path).with_failures(condition), with the condition pl.lit(False) if none did."
+        )
 
 
 def _choose_normal_period(recording: Recording) -> tuple[Recording, list[str]]:

@@ -26,7 +26,8 @@ FILES = {
     "after.log": LOG,
     "nginx.conf": "log_format main '$remote_addr - - [$time_local] \"$request\" $status 5 $cost';",
     "shop.log": "2026-03-02 12:00:00 INFO GET /cart responded 200 in 12 ms\n",
-    "access.csv": "timestamp,ms,service\n2026-01-31 12:00:01,1000,a\n2026-01-31 12:00:03,9,b\n",
+    "access.csv": "timestamp,ms,service,status\n"
+    "2026-01-31 12:00:01,1000,a,200\n2026-01-31 12:00:03,9,b,200\n",
     "traces.jsonl": SPAN % "{}",
     "alertmanager.yml": "{route: {receiver: team}, receivers: [{name: team}]}",
     "rules.yaml": "rules: [{kind: pattern, name: fault, event: fault.injected, quiet_period: 9}]",

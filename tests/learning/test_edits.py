@@ -72,7 +72,7 @@ def test_edited_file_that_cannot_be_read_is_not_replaced(file):
 
 def test_command_names_the_edits_that_it_kept(tmp_path):
     traces, file = tmp_path / "calls.csv", tmp_path / "shop.yaml"
-    traces.write_text("service,start,time\napi,0,0.5\napi,1.2,1.4\n")
+    traces.write_text("service,start,time,status\napi,0,0.5,200\napi,1.2,1.4,200\n")
     command = ["learn", str(traces), "--out", str(file), "--force"]
     assert "kept" not in CliRunner().invoke(app, command).output
     edit(file, "workers: null", "workers: 12")

@@ -111,6 +111,20 @@ def test_access_log_with_whole_seconds_shows_no_queue(tmp_path):
     assert lab.run(model).frame("request.started")["time"].diff().max() < 0.5
 
 
+@pytest.mark.parametrize(
+    ("failed", "error_rate"), [(pl.lit(value=False), 0), (pl.col("duration") > 0.35, 0.25)]
+)
+def test_log_without_statuses_needs_declared_failures(failed, error_rate, tmp_path):
+    path = tmp_path / "calls.csv"
+    path.write_text("start,duration_s\n0,0.1\n1,0.4\n2,0.2\n3,0.3\n", encoding="utf-8")
+    model = lab.learn(lab.read(path).with_failures(failed))
+    assert model.fit["error_rate"].item() == error_rate
+    with pytest.raises(InvalidRecording, match="with_failures"):
+        lab.learn(path)
+    with pytest.raises(InvalidRecording, match="with_failures"):
+        lab.check(model, path)
+
+
 def test_limits_of_size_are_reported(traces, monkeypatch):
     monkeypatch.setattr("foundation_lab.recording.traces.requests.MAX_SPANS", 50)
     monkeypatch.setattr(models, "_MAX_WORDS", 10)

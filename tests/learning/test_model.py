@@ -24,7 +24,7 @@ def learn(monkeypatch):
         monkeypatch.setattr(models, "table_of", lambda _: found)
         monkeypatch.setattr(models, "find_providers", lambda _, rows: (rows, []))
         monkeypatch.setattr(models, "refuse_batches", lambda _: None)
-        facts = SimpleNamespace(name="my shop", files=files)
+        facts = SimpleNamespace(name="my shop", files=files, unknown_outcomes=())
         monkeypatch.setattr(models, "read", lambda _: SimpleNamespace(facts=facts, counts={}))
         return Model("traces.json", form, sample_rate)
 

@@ -226,7 +226,7 @@ def one_client():
     pauses = np.where(random.random(300) < 0.8, 0.0002, random.exponential(0.02, 300))
     starts = np.cumsum(durations + pauses) - durations
     calls = pl.DataFrame({"start": starts, "duration_s": durations, "service": "shop"})
-    return formats.read_calls(calls)
+    return formats.read_calls(calls.with_columns(status=200))
 
 
 def test_given_users_are_not_taken_for_workers_with_a_queue():
