@@ -354,7 +354,8 @@ class Events:
           message.
         - `root_error`, `root_service`: origin of a failure, as in `requests`. These are null for
           imported calls, so use `requests` for imports.
-        - `is_outcome_known`: false, and present only for a log without statuses
+        - `is_outcome_known`: false, and present only for a log without statuses, whose ``ok`` is a
+          placeholder. Select it together with `outcome`, or analyses will count successes.
 
         Servers and backends are not the only components with calls:
 
@@ -564,7 +565,9 @@ class Events:
         Filter or aggregate the frame, and then collect it with ``engine="streaming"``.
         """
         calls = self._calls
-        return lazy_calls_of(self) if calls is None else calls.lazy()
+        if calls is None:
+            return dataframes.with_outcome_mark(self, lazy_calls_of(self))
+        return calls.lazy()
 
     @reads_times
     def between(self, start: Moment | None = None, end: Moment | None = None) -> Self:

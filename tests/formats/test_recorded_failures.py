@@ -156,6 +156,14 @@ def test_tool_that_omits_unanswered_requests_has_an_error_rate_only_on_request(h
     assert lab.gate(formats.read(path, unread="accept"), at_most=limit)
 
 
+@pytest.mark.filterwarnings("ignore::UserWarning")
+@pytest.mark.parametrize(("successes", "passes"), [(0, False), (5, False), (100, True)])
+def test_known_failures_void_a_latency_although_others_are_unknown(successes, passes, tmp_path):
+    lines = (f"{second},0.25,{200 if second % 100 < successes else 500}" for second in range(400))
+    path = write_lines(tmp_path / "load.csv", "offset,response-time,status-code", *lines)
+    assert bool(lab.gate(formats.read(path), at_most={"p50": "1s"})) == passes
+
+
 def test_events_of_langfuse_are_log_records_and_do_not_fail_their_parent(tmp_path):
     start = {"traceId": "t", "startTime": "2026-03-02T12:00:00Z", "parentObservationId": None}
     span = start | {"id": "a", "type": "SPAN", "endTime": "2026-03-02T12:00:01Z"}
@@ -189,8 +197,9 @@ def test_transaction_of_jmeter_that_failed_alone_is_reported(success, failing, u
         lambda run: run.to_pandas("requests").iloc[1:],
         lambda run: run.requests.filter(pl.col("start") > 1),
         lambda run: run.calls.lazy().tail(45).collect(),
+        lambda run: run.lazy_calls().collect(),
     ],
-    ids=["requests", "calls", "pandas", "filtered", "lazy"],
+    ids=["requests", "calls", "pandas", "filtered", "lazy", "lazy_calls"],
 )
 @pytest.mark.parametrize("status", ["", ",status"])
 def test_rows_of_a_log_have_an_error_rate_only_if_it_has_statuses(rows_of, status, tmp_path):
@@ -215,6 +224,12 @@ def test_export_of_a_log_has_outcomes_only_if_the_log_has(export, status, tmp_pa
     run = formats.read(write_lines(tmp_path / "log.csv", f"timestamp,duration_ms{status}", *lines))
     export(run, tmp_path / "exported")
     assert bool(formats.read(tmp_path / "exported").facts.unknown_outcomes) != bool(status)
+
+
+def test_tables_of_a_log_without_statuses_have_the_same_columns(tmp_path):
+    run = formats.read(write_lines(tmp_path / "log.csv", "timestamp,duration_ms", f"{T},5"))
+    assert pl.concat([run.lazy_calls().collect(), run.requests, run.calls]).height == 3
+    assert run.with_attributes().equals(run.with_attributes(run.calls))
 
 
 @pytest.mark.parametrize("status", ["", ",status"])

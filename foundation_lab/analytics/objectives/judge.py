@@ -155,7 +155,8 @@ def _too_much_left_out(reading: Reading, work: Client) -> str | None:
     if any(_hides_latency(reading, work, _backlog_of(each)) for each in reading.journeys):
         return f"too many {reading.plural} were still in flight"
     if _is_unrepresentative(reading):
-        return f"only {share_text(work.success)} succeeded" if work.success else "none succeeded"
+        success = _success_at_best(work)
+        return f"only {share_text(success)} succeeded" if success else "none succeeded"
     return None
 
 
@@ -177,5 +178,12 @@ def _backlog_of(stream: Client) -> int:
 
 def _is_unrepresentative(reading: Reading) -> bool:
     """Return whether a latency describes only the small part of the work that succeeded."""
-    success = None if reading.work is None else reading.work.success
+    success = None if reading.work is None else _success_at_best(reading.work)
     return reading.quantile is not None and success is not None and success < LEAST_SUCCESS
+
+
+def _success_at_best(work: Client) -> float | None:
+    """Return the success rate. If the input omits some failures, the known ones give its bound."""
+    if work.failed is not None or not work.finished:
+        return work.success
+    return 1 - (work.error + work.timeout + work.rejected + work.cancelled) / work.finished
