@@ -77,22 +77,22 @@ def selects(
             only = {name: value for name, value in passed.items() if value is not None}
             applied = {name: keywords[name] for name in own if keywords.get(name) is not None}
             source = arguments[0] if arguments else keywords.get(first)
-            time = keywords.get("time", "time") if "time" in known else None
+            time = keywords.get("time") or "time"
             given = dict(zip(named, arguments, strict=False)) | keywords
             columns = [given.get(name) for name in _NAMING_COLUMNS]
             work = resource_uses_instead(source, *columns)
             if not only and not applied and work is source:
-                return _qualified(analysis(*arguments, **keywords), source, time)
+                return _qualified(analysis(*arguments, **keywords), source)
             call = definition.bind(*arguments, **keywords)
             chosen = applied | only
             _refuse_sweep(source, chosen)
             call.arguments[first] = work
             if of_rows := {name: only[name] for name in rows if name in only}:
                 by = call.arguments.get("by") or ()
-                call.arguments[first] = _selected(source, of_rows, by, time or "time", columns)
-            result = _qualified(analysis(*call.args, **call.kwargs), source, time)
+                call.arguments[first] = _selected(source, of_rows, by, time, columns)
+            result = _qualified(analysis(*call.args, **call.kwargs), source)
             if period := {name: only[name] for name in values if name in only}:
-                result = _cut(result, period, time or "time")
+                result = _cut(result, period, time)
             return _noted(result, chosen) if chosen else result
 
         return cast("Function", opens_paths(selecting))
@@ -100,11 +100,11 @@ def selects(
     return decorate
 
 
-def _qualified(result: Any, source: object, time: str | None) -> Any:
+def _qualified(result: Any, source: object) -> Any:
     """Return a result that says what it could not see in its source."""
     if about := about_of(result):
         are_all_used = about.column in {"", "value"}
-        on_columns = cautions_on_columns(source, time, are_all_used=are_all_used)
+        on_columns = cautions_on_columns(source, are_all_used=are_all_used)
         on_failures = (each for each in on_uncounted_failures(source) if each not in about.cautions)
         if cautions := [*on_columns, *on_failures]:
             result = described(result, replace(about, cautions=(*about.cautions, *cautions)))

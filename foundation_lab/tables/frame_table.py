@@ -8,7 +8,7 @@ adds one in pandas or polars.
 from __future__ import annotations
 
 from pathlib import Path
-from typing import NamedTuple, NoReturn, Self
+from typing import NoReturn, Self
 
 import polars as pl
 
@@ -21,6 +21,10 @@ class UnreadableCell(ValueError):
     """A value in a dataframe that is invalid or ambiguous; `row` is its position."""
 
     row: int = 0
+
+
+class AmbiguousDates(ValueError):
+    """Dates in a dataframe that fit several orders of day, month and year."""
 
 
 class FrameTable(Table):
@@ -38,49 +42,38 @@ class FrameTable(Table):
         raise error
 
 
-class TextDates(NamedTuple):
-    """Dates that were parsed from text, with nulls where the text is null.
-
-    Attributes:
-        instants: The dates in UTC if any text has a time zone, and otherwise without a zone.
-        written: The dates as written, ignoring time zones.
-        is_ambiguous: Whether the day was assumed to come first, although another order fits too.
-    """
-
-    instants: pl.Series
-    written: pl.Series
-    is_ambiguous: bool = False
-
-
-def parse_dates(text: pl.Series) -> TextDates:
-    """Parse a column of text as dates.
+def parse_dates(text: pl.Series) -> pl.Series:
+    """Parse a column of text as dates, which are in UTC if any text has a time zone.
 
     Raises:
+        AmbiguousDates: Several orders of day, month and year fit all rows.
         ValueError: A text is not a date.
 
-    >>> dates = parse_dates(pl.Series(["3/5/2026", None]))
-    >>> dates.instants[0].month, dates.is_ambiguous
-    (5, True)
+    >>> parse_dates(pl.Series(["3/25/2026", None])).dt.month().to_list()
+    [3, None]
     """
-    known, is_ambiguous = text.drop_nulls(), False
+    known = text.drop_nulls()
     if known.is_empty():
-        nulls = pl.Series(text.name, dtype=pl.Datetime("us")).clear(len(text))
-        return TextDates(nulls, nulls)
+        return pl.Series(text.name, dtype=pl.Datetime("us")).clear(len(text))
     try:
         dates = read_dates(FrameTable.of(known.to_frame()), known)
     except UnreadableCell as error:
         try:  # if stating the order is enough, then several orders fit
-            dates, is_ambiguous = read_dates(FrameTable.of(known.to_frame(), "dmy"), known), True
+            read_dates(FrameTable.of(known.to_frame(), "dmy"), known)
         except UnreadableCell as second:
             value = known[max(error.row, second.row)]
             raise ValueError(
                 f"Cannot parse {value!r:.100} in column {text.name!r} as a date: its format is "
                 "unknown or differs from other rows. Drop that row, or parse the column first."
             ) from None
+        raise AmbiguousDates(
+            f"{str(error).removesuffix('.')}. Convert the column to datetimes first, or analyse "
+            '`lab.read(df, date_order=...)` with "dmy", "mdy" or "ymd".'
+        ) from None
     instants = dates.clock
     if dates.offset.count():
         instants = (instants - dates.offset).fill_null(instants).dt.replace_time_zone("UTC")
-    return TextDates(with_gaps_of(text, instants), with_gaps_of(text, dates.clock), is_ambiguous)
+    return with_gaps_of(text, instants)
 
 
 def with_gaps_of(column: pl.Series, values: pl.Series) -> pl.Series:

@@ -136,10 +136,14 @@ def of_rows(rows: pl.DataFrame, column: str, by: Sequence[str], label: Label) ->
 
 
 def _of_group(rows: pl.DataFrame, column: str, label: Label) -> Subject:
+    # Even if the error rate is unknown, latency excludes the failures that are known.
+    outcome = pl.col("outcome").cast(pl.String) if "outcome" in rows.columns else pl.lit("ok")
+    if not label.has_outcomes:
+        outcome = outcome.fill_null("ok")
     rows = rows.with_columns(
         pl.col("start").fill_null(pl.col("time")).cast(pl.Float64),
         duration=pl.col(column).cast(pl.Float64),
-        outcome=pl.col("outcome").cast(pl.String) if label.has_outcomes else pl.lit("ok"),
+        outcome=outcome,
     )
     timings = rows.select("start", "time", "duration", "outcome").sort("start", maintain_order=True)
     values, outcomes = timings["duration"].to_numpy(), timings["outcome"]
@@ -150,7 +154,7 @@ def _of_group(rows: pl.DataFrame, column: str, label: Label) -> Subject:
     # A value such as `wait` or `bytes` does not say when its work ended, which throughput needs.
     elapsed = (timings["time"] - timings["start"]).fill_null(0).to_numpy()
     elapsed = np.where(work.is_open, work.elapsed, elapsed)
-    is_kept = np.isfinite(values) | label.has_outcomes
+    is_kept = np.isfinite(values) | is_failed | label.has_outcomes
     whole = None
     if label.noun and not np.allclose(elapsed, work.elapsed, rtol=0, atol=ROUNDING):
         whole = replace(work, elapsed=elapsed.round(DECIMALS), final=work.duration)[is_kept]

@@ -71,6 +71,11 @@ class Mark(NamedTuple):
         """Whether the column has statuses, rather than truth values or errors."""
         return self.role in _STATUSES
 
+    @property
+    def states_successes(self) -> bool:
+        """Whether a success has a value too, so that a missing one says nothing."""
+        return self.is_status or self.role in _VERDICTS
+
     def of(self, rows: pl.DataFrame) -> pl.Series:
         """Return which rows are marked as failed."""
         bad = pl.Series(list(self.bad), dtype=self.values.dtype)

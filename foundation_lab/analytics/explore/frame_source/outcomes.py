@@ -18,10 +18,11 @@ from foundation_lab.units.formatting import count_text, joined
 def declared_outcomes(
     rows: pl.DataFrame, frame: Any, failed: Any
 ) -> tuple[pl.Series | None, list[str]]:
-    """Return the `outcome` of each row according to `failed=`, and cautions about gaps in it."""
+    """Return the `outcome` of each row according to `failed=`, and doubts about the successes."""
     if failed is None:
         return None, []
     rows = unnested(rows).with_columns(rows)
+    failed = failed(frame) if callable(failed) else failed
     mask = _failures_in(rows, frame, failed)
     outcome = pl.when(mask).then(pl.lit("error")).otherwise(pl.lit("ok"))
     return pl.select(outcome=outcome).to_series(), _on_gaps(mask, rows, failed)
@@ -62,10 +63,11 @@ def _on_gaps(mask: pl.Series, rows: pl.DataFrame, failed: Any) -> list[str]:
         return []
     marks = marks_in([rows[source]])
     gaps = int((rows[source].is_null() & ~mask).sum())
-    if not (gaps and marks and marks[0].is_status):
+    if not (gaps and marks and marks[0].states_successes):
         return []
-    statement = f"counted {count_text(gaps, 'row')} with no {code(source)} as successful"
-    return [Note(statement, "if they got no response, include them in `failed=`")]
+    statement = f"{count_text(gaps, 'row')} with no {code(source)} may have failed"
+    remedy = f"include them in `failed=` if they got no response, or else fill in {code(source)}"
+    return [Note(statement, remedy)]
 
 
 def _failures_in(rows: pl.DataFrame, frame: Any, failed: Any) -> pl.Series:
@@ -75,7 +77,6 @@ def _failures_in(rows: pl.DataFrame, frame: Any, failed: Any) -> pl.Series:
         TypeError: It does not give booleans.
         ValueError: It does not match the dataframe.
     """
-    failed = failed(frame) if callable(failed) else failed
     if isinstance(failed, str):
         require_columns(rows, "failed", [failed])
         mask = rows[failed]

@@ -44,6 +44,7 @@ from foundation_lab.recording.frame_logs import is_of_a_run
 from foundation_lab.recording.overview import cautions_on_run
 from foundation_lab.recording.schema import SAMPLE
 from foundation_lab.recording.work.kinds import OBSERVED, REQUESTS, kind_of_rows, without_outcomes
+from foundation_lab.tables.frame_table import AmbiguousDates
 from foundation_lab.tables.roles.log_columns import LogColumns
 from foundation_lab.tables.roles.time_columns import holds_instants
 from foundation_lab.units.clock import clock_in
@@ -68,12 +69,12 @@ def read_frame(data: Any, query: Query) -> tuple[Scope, list[Subject]]:
     if rows.is_empty():
         raise ValueError("The dataframe has no rows to analyse.")
     layout.require_split_columns(rows)
-    outcomes, cautions = declared_outcomes(rows, frame, query.failed)
+    outcomes, doubts = declared_outcomes(rows, frame, query.failed)
     declared = rows if outcomes is None else rows.with_columns(outcomes)
     logs.refuse_weights(declared, query)
     if logs.is_log(declared, query):
-        return _of_log(logs.imported(rows, query, outcomes), query, cautions)
-    reader = _Reader(frame, query, given=rows, rows=declared, cautions=cautions)
+        return _of_log(logs.imported(rows, query, outcomes), query, doubts)
+    reader = _Reader(frame, query, given=rows, rows=declared, doubts=doubts)
     if isinstance(data, Events):
         reader.cautions += layout.cautions_on_imported_summary(data.facts, query)
     try:
@@ -84,21 +85,22 @@ def read_frame(data: Any, query: Query) -> tuple[Scope, list[Subject]]:
         raise
 
 
-def _of_log(log: logs.Log, query: Query, cautions: list[str]) -> tuple[Scope, list[Subject]]:
+def _of_log(log: logs.Log, query: Query, doubts: list[str]) -> tuple[Scope, list[Subject]]:
     """Return the scope and the subjects that the log's file would have."""
     run, rows = log.run, log.requests
+    if run.facts.unknown_outcomes:
+        doubts = [_UNKNOWN_FAILURES, *doubts]
+    elif query.failed is None:  # `error` also has the statuses that count as successes
+        doubts = on_uncounted_failures(rows.drop("error"))
     label = Label(
         key=(),
         noun=REQUESTS.noun,
         unit=SECONDS if log.has_unit else NUMBER,
-        has_outcomes=not run.facts.unknown_outcomes,
+        has_outcomes=not doubts,
     )
-    if run.facts.unknown_outcomes:
-        cautions = [_UNKNOWN_FAILURES, *cautions]
-    elif query.failed is None:  # `error` also has the statuses that count as successes
-        cautions = [*on_uncounted_failures(rows.drop("error")), *cautions]
+    cautions = doubts
     if not log.has_unit:  # otherwise the import reports them
-        cautions = [*cautions, *_on_missing_latencies(rows)]
+        cautions = [*doubts, *_on_missing_latencies(rows)]
     rows, keys = _with_streams(rows, query, log.naming, REQUESTS.name)
     scope = Scope(
         keys,
@@ -143,6 +145,7 @@ class _Reader:
         time: The time column, if there is a usable one.
         notes: Clauses for the footer.
         cautions: Caveats.
+        doubts: The caveats that leave the error rate unknown.
     """
 
     frame: Any
@@ -152,6 +155,7 @@ class _Reader:
     time: TimeChoice | None = None
     notes: list[str] = field(default_factory=list)
     cautions: list[str] = field(default_factory=list)
+    doubts: list[str] = field(default_factory=list)
 
     @property
     def is_work(self) -> bool:
@@ -264,7 +268,8 @@ class _Reader:
         try:
             times, cautions = parse_times(self.rows, name, query.call, keeps_scale=time.is_stated)
         except ValueError as error:
-            if self.needs_times:
+            is_ambiguous = isinstance(error, AmbiguousDates)  # these are times, so lags need them
+            if self.needs_times or (is_ambiguous and not query.call.ignores_order):
                 raise
             self._ignore_time(name, str(error))
             return
@@ -343,13 +348,17 @@ class _Reader:
         kind = kind_of_rows(rows) or REQUESTS
         if kind in OBSERVED:
             rows = without_outcomes(rows)
+        if "outcome" not in rows.columns:
+            self.doubts.append(_UNKNOWN_FAILURES)
+        elif self.query.failed is None and not self.is_recorded:  # a run has this caution itself
+            self.doubts += on_uncounted_failures(with_standard_successes(self.rows))
         are_assumed = self.query.failed is None and dataframes.lacks_outcomes(self.frame)
         label = Label(
             key=(),
             noun=kind.noun,
             quantity=kind.quantity if column == "duration" else column,
             unit=SECONDS if is_seconds else NUMBER,
-            has_outcomes="outcome" in rows.columns and kind not in OBSERVED and not are_assumed,
+            has_outcomes=not (self.doubts or kind in OBSERVED or are_assumed),
         )
         # Nested calls share a client, so they can only be told apart by service.
         are_nested = "parent" in rows.columns and kind == REQUESTS and rows["parent"].count()
@@ -397,12 +406,8 @@ class _Reader:
         """Return cautions if the rows may be something other than they were read as."""
         query = self.query
         if self.is_work:
-            if "outcome" not in self.rows.columns:
-                return [_UNKNOWN_FAILURES]
-            if query.failed is not None or self.is_recorded:  # a run has this caution itself
-                return []
-            return on_uncounted_failures(with_standard_successes(self.rows))
-        cautions = cautions_on_columns(self.rows, None, are_all_used=not query.column)
+            return self.doubts
+        cautions = cautions_on_columns(self.rows, are_all_used=not query.column)
         cautions += layout.cautions_on_summary(self.rows, query, has_times=self.time is not None)
         cautions += [] if query.column else layout.cautions_on_header(self.given)
         return cautions

@@ -9,7 +9,6 @@ import polars as pl
 from foundation_lab._interface.literals import literal
 from foundation_lab.analytics.explore.frame_source.text_numbers import parse_numbers
 from foundation_lab.analytics.explore.user_call import UserCall
-from foundation_lab.analytics.unparsed_columns import on_date_order
 from foundation_lab.prose import Note, code
 from foundation_lab.tables.frame_table import FrameTable, UnreadableCell, parse_dates, with_gaps_of
 from foundation_lab.tables.headings import DATES, DAY
@@ -74,7 +73,7 @@ def parse_times(rows: pl.DataFrame, name: str, call: UserCall, *, keeps_scale: b
 def _from_text(rows: pl.DataFrame, given: pl.Series, call: UserCall) -> ParsedTimes:
     has_digits = given.str.contains(r"\d").fill_null(value=False)
     if not has_digits.any():
-        return ParsedTimes(parse_dates(given).instants)
+        return ParsedTimes(parse_dates(given))
     text = given.set(~has_digits, None)
     known = text.drop_nulls()
     are_numbers = [bool(NUMBER.fullmatch(each.strip())) for each in known.head(_SAMPLE)]
@@ -85,14 +84,10 @@ def _from_text(rows: pl.DataFrame, given: pl.Series, call: UserCall) -> ParsedTi
         if (days := dates_beside(table, known)) is None:
             table.refuse_value(known, clocks.diff() < -DAY / 2, "passes midnight, but has no date")
             return ParsedTimes(with_gaps_of(text, clocks))
-        text, given = with_gaps_of(text, days + " " + known), days
+        text = with_gaps_of(text, days + " " + known)
     elif ":" not in known[0] and (elapsed := read_durations(table, known)) is not None:
         return ParsedTimes(with_gaps_of(text, elapsed))
-    dates = parse_dates(text)
-    if not dates.is_ambiguous:
-        return ParsedTimes(dates.instants)
-    caution = on_date_order(given, call.frame_variable, is_pandas=call.is_pandas)
-    return ParsedTimes(dates.instants, (caution,))
+    return ParsedTimes(parse_dates(text))
 
 
 def _from_numbers(column: pl.Series, call: UserCall, *, keeps_scale: bool) -> ParsedTimes:

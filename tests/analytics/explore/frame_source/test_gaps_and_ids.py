@@ -14,14 +14,43 @@ def counts_in(result, column):
     return [int(re.search(r"\d+", each)[0]) for each in own]
 
 
-def test_successes_without_a_status_get_a_caution():
-    log = pd.DataFrame({"latency_ms": [5, 6, 900, 900], "status": [200, 500, None, None]})
-    for failed, counts in [
-        (log.status >= 500, [2]),
-        (log.status != 200, []),
-        (log.latency_ms > 1000, []),
-    ]:
-        assert counts_in(lab.percentiles(log, kind="requests", failed=failed), "status") == counts
+@pytest.mark.parametrize("latency", ["latency_ms", "duration"])
+@pytest.mark.parametrize(
+    ("failed", "counts", "error_rate", "p50"),
+    [
+        (lambda log: log.status >= 500, [2], None, 900),
+        (lambda log: log.success == 0, [], None, 900),
+        (lambda log: log.status != 200, [], 0.75, 5),
+        (lambda log: log.error.notna(), [], 0.25, 900),
+        (lambda log: log[log.columns[0]] > 1000, [], 0, 453),
+    ],
+)
+def test_successes_without_a_status_make_the_error_rate_unknown(
+    latency, failed, counts, error_rate, p50
+):
+    log = pd.DataFrame(
+        {
+            latency: [5, 6, 900, 900],
+            "status": [200, 500, None, None],
+            "success": [True, False, None, None],
+            "error": [None, "boom", None, None],
+        }
+    )
+    for given in (failed, failed(log)):
+        result = lab.percentiles(log, kind="requests", failed=given)
+        assert counts_in(result, "status") == counts
+        assert result.frame["count", "error_rate"].row(0) == (4, error_rate)
+        assert result.frame["p50"][0] == pytest.approx(p50 / (1000 if "ms" in latency else 1))
+
+
+@pytest.mark.parametrize("latency", ["latency_ms", "duration"])
+@pytest.mark.parametrize(("timed_out", "error_rate"), [(True, None), (False, 0)])
+def test_successes_with_a_sign_of_failure_make_the_error_rate_unknown(
+    latency, timed_out, error_rate
+):
+    log = pd.DataFrame({latency: [5, 6], "outcome": "ok", "timed_out": [False, timed_out]})
+    assert lab.percentiles(log).frame["error_rate"][0] == error_rate
+    assert lab.percentiles(log, failed="timed_out").frame["error_rate"][0] == timed_out / 2
 
 
 @pytest.mark.parametrize(

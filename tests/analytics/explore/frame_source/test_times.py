@@ -5,7 +5,7 @@ import pandas as pd
 import polars as pl
 import pytest
 
-from foundation_lab import lab
+from foundation_lab import analytics, lab
 from tests.analytics.explore.frame_source.saved_files import (
     COUNT,
     DATES,
@@ -118,12 +118,28 @@ def test_recognising_times_neither_splits_nor_drops_the_rows_of_percentiles():
 
 
 @both
-@pytest.mark.parametrize("form", ["%m/%d/%Y %H:%M:%S", "%m/%d/%y %I:%M:%S %p"])
-def test_ambiguous_dates_are_day_first_with_a_remedy(library, form):
-    frame = loaded(library, {"timestamp": [f"{each:{form}}" for each in DATES]} | RAMP)
-    assert trend(frame) == (DATES[0].replace(month=5, day=3), 1, 1)
-    assert "`timestamp`" in lab.trends(frame).cautions[0]
-    assert trend(pasted(lab.trends(frame).cautions[0], frame=frame)) == (DATES[0], 1, 0)
+@pytest.mark.parametrize("form", ["%m/%d/%Y %H:%M:%S", "%m/%d/%y %I:%M:%S %p", "%y/%m/%d %H:%M:%S"])
+@pytest.mark.parametrize("analysis", [lab.trends, lab.correlations, analytics.time_series])
+def test_ambiguous_dates_are_refused(library, form, analysis):
+    dates = [f"{DATES[0] + timedelta(hours=hour):{form}}" for hour in range(COUNT)]
+    with pytest.raises(ValueError, match="date_order"):
+        analysis(loaded(library, {"timestamp": dates, "cpu": MS} | RAMP))
+
+
+@both
+@pytest.mark.parametrize(("form", "order"), [("%m/%d/%Y", "mdy"), ("%y/%m/%d", "ymd")])
+def test_ambiguous_dates_are_right_once_their_order_is_declared(library, form, order):
+    frame = loaded(library, {"timestamp": [f"{each:{form} %H:%M:%S}" for each in DATES]} | RAMP)
+    run = lab.read(frame, date_order=order)
+    assert run.clock.start.replace(tzinfo=None) == DATES[0]
+    assert trend(run)[1:] == (1, 0)
+
+
+def test_percentiles_need_no_order_of_dates():
+    frame = pl.DataFrame({"timestamp": [f"{each:%m/%d/%Y %H:%M:%S}" for each in DATES]} | RAMP)
+    assert lab.percentiles(frame).frame["series", "count"].rows() == [("mib", COUNT)]
+    requests = lab.percentiles(frame.rename({"mib": "duration"})).frame
+    assert requests["count", "throughput"].rows() == [(COUNT, None)]
 
 
 @pytest.mark.parametrize("day", ["3/25/2026", "25/3/2026", "25.03.2026"])
@@ -173,12 +189,6 @@ def test_a_sorted_column_that_may_be_a_parameter_is_data_unless_times_are_needed
 def test_a_first_column_that_is_named_as_a_time_is_never_data(name):
     result = lab.percentiles(pl.DataFrame({name: SECONDS} | RAMP))
     assert (result.frame["series"].to_list(), result.cautions) == (["mib"], ())
-
-
-@both
-def test_dates_that_cannot_start_with_the_month_get_the_remedy_for_the_year(library):
-    frame = loaded(library, {"timestamp": [f"{each:%y/%m/%d %H:%M:%S}" for each in DATES]} | RAMP)
-    assert trend(pasted(lab.trends(frame).cautions[0], frame=frame)) == (DATES[0], 1, 0)
 
 
 @pytest.mark.parametrize(("name", "step"), [("time", 1 / 3), ("day", 1)])
