@@ -23,7 +23,7 @@ def shop(*incidents, **arguments):
     query = random.lognormal(-4, 0.3, TRACES) * (1 + 4 * is_slow)
     rows = pl.DataFrame(
         {"trace_id": [f"t{n}" for n in range(TRACES)], "start": start, "took": query}
-    )
+    ).with_columns(status=200)
     calls = pl.concat(
         [
             rows.with_columns(pl.col("took") + 0.01, service=pl.lit("shop")),

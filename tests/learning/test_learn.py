@@ -89,7 +89,8 @@ def test_queue_limit_is_learned_from_rejections(limit):
 def test_workers_are_found_if_spans_begin_after_the_queue():
     served = run(api=server(WORK, workers=2)).frame("server.finished")
     spans = served.select("time", start=pl.col("time") - pl.col("busy"), service="service_id")
-    assert lab.learn(imported(spans)).services["workers", "basis"].rows() == [(2, "estimated")]
+    model = lab.learn(imported(spans.with_columns(status=200)))
+    assert model.services["workers", "basis"].rows() == [(2, "estimated")]
 
 
 def test_readable_form_has_order_loops_fan_out_and_chances():
