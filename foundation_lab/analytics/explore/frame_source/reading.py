@@ -351,7 +351,10 @@ class _Reader:
         if "outcome" not in rows.columns:
             self.doubts.append(_UNKNOWN_FAILURES)
         elif self.query.failed is None and not self.is_recorded:  # a run has this caution itself
-            self.doubts += on_uncounted_failures(with_standard_successes(self.rows))
+            declared = with_standard_successes(self.rows)
+            # A success may have an `error`, such as a 404, so that alone leaves the rate known.
+            self.doubts += on_uncounted_failures(declared.drop("error", strict=False))
+            self.cautions += [] if self.doubts else on_uncounted_failures(declared)
         are_assumed = self.query.failed is None and dataframes.lacks_outcomes(self.frame)
         label = Label(
             key=(),

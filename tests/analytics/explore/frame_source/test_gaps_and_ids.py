@@ -53,6 +53,12 @@ def test_successes_with_a_sign_of_failure_make_the_error_rate_unknown(
     assert lab.percentiles(log, failed="timed_out").frame["error_rate"][0] == timed_out / 2
 
 
+def test_a_success_with_a_client_error_keeps_the_error_rate_known():
+    run = lab.read(pl.DataFrame({"time": [1, 2], "duration_ms": 5, "status": [404, 500]}))
+    rows = run.requests.select("time", "duration", "outcome", "error")
+    assert lab.percentiles(rows).frame["error_rate"][0] == 0.5
+
+
 @pytest.mark.parametrize(
     ("options", "counts"),
     [
