@@ -53,6 +53,7 @@ from foundation_lab.simulation.ending.model_call import ModelCall, Purpose, call
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.simulation.overrides import warn_of_ignored_overrides
 from foundation_lab.simulation.simpy_models.block import Recordings, recorded
+from foundation_lab.telemetry.events.simpy import has_simpy_events
 from foundation_lab.telemetry.muting import notifying
 from foundation_lab.units.instants import after, passed, reached
 from foundation_lab.units.model_time import (
@@ -107,6 +108,8 @@ class FunctionSource:
             because no unit was passed. Only a run shows whether that was right.
         faults: The changes to its faults.
         warm_up: The end of the warm-up of its single runs, as the user wrote it.
+        is_watched: Whether a `lab.record` block added SimPy events to its run. Reruns then need
+            them too, or a comparison would say that the resources are gone.
     """
 
     function: Callable[..., Any]
@@ -126,6 +129,7 @@ class FunctionSource:
     until_in_seconds: object = None
     faults: FaultChanges = UNCHANGED
     warm_up: float | str | timedelta | None = None
+    is_watched: bool = False
 
     sweep = None
 
@@ -491,7 +495,7 @@ class FunctionSource:
         self, prepare: Callable[[Simulation], object] | None, end: float | None, **watching: Any
     ) -> tuple[Any, str | None]:
         obstacle: str | None = f"{self.name} runs its simulation itself, instead of returning it"
-        with self._surroundings():
+        with self._surroundings(), self._recording_block() if self.is_watched else nullcontext():
             returned = self.build()
             if isinstance(returned, Simulation):
                 if not returned._runs:
@@ -531,13 +535,15 @@ class FunctionSource:
         else:
             self._require_end_at(sim.now)
 
+    def _recording_block(self) -> AbstractContextManager[Recordings]:
+        return recorded(self.name, self.effective_seed, None, is_for_one_model=True)
+
     def _of_plain_environment(self, end: float | None) -> Recording:
         """Call the function again, because a SimPy model is recorded only from its construction."""
-        seed = self.effective_seed
         with (
             turn_of_a_model(),
-            seeded(seed, self.function),
-            recorded(self.name, seed, None, is_for_one_model=True) as recordings,
+            seeded(self.effective_seed, self.function),
+            self._recording_block() as recordings,
         ):
             env = self.build()
             has_ended = end is None or reached(end, env.now)
@@ -634,6 +640,8 @@ class FunctionSource:
         is_cut_short = facts.status != "complete" and self.until is not None
         cut_short_at = from_seconds(facts.until, facts.time_unit) if is_cut_short else None
         origin = replace(self, obstacle=obstacle, cut_short_at=cut_short_at, until_in_seconds=None)
+        if obstacle is None and has_simpy_events(recording.counts):
+            origin = replace(origin, is_watched=True)
         return made_by(origin, annotated)
 
 

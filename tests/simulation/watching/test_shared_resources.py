@@ -163,3 +163,31 @@ def test_direct_log_has_the_facts_that_the_events_of_a_watch_give(make, monkeypa
     )
     assert facts_of_a_busy_desk(make) == (direct,)
     assert min(direct.counts[GRANTED], direct.counts[WITHDRAWN]) > 50
+
+
+def lazily_locked(seed=1, hold=0.08, unused=0):
+    sim, locks = Simulation(seed), []
+
+    def visit():
+        if not locks:
+            locks.append(sim.Resource())
+        lock = locks[0]
+        with lock.request() as turn:
+            yield turn
+            yield sim.timeout(hold)
+
+    Workload(sim, "web", poisson(10), visit)
+    return sim
+
+
+def test_run_from_a_recording_block_is_repeated_with_its_resources():
+    with lab.record():
+        run = lab.run(lazily_locked, until=30)
+    assert lab.reproduce(run).identical
+    assert not lab.compare(run, lab.replay(run, overrides={"unused": 1})).frame["significant"].any()
+
+    overloaded = lab.replay(run, overrides={"hold": 0.15})
+    assert analytics.resource_usage(overloaded).filter("is_bottleneck")["resource"].item() == "lock"
+    unwatched = lab.run(lazily_locked, until=30, overrides={"hold": 0.15})
+    expected = lab.percentiles(unwatched).frame["p99"].item()
+    assert lab.percentiles(overloaded, stream="web").frame["p99"].item() == expected
