@@ -7,6 +7,7 @@ import math
 import warnings
 from contextlib import ExitStack, contextmanager
 from functools import cached_property
+from os import PathLike
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import TYPE_CHECKING, Any, Final, Literal
@@ -262,7 +263,8 @@ class Model:
         if users is not None:
             users = many("users", users, 1)
         if not isinstance(recording, Recording):
-            recording = opened(recording) if is_saved(expanded(recording)) else read(recording)
+            is_run = isinstance(recording, str | PathLike) and is_saved(expanded(recording))
+            recording = opened(recording) if is_run else read(recording)
         if sample_rate is None:
             sample_rate = recording.facts.sample_rate or 1.0
         self.name = valid_name(recording.facts.name, set())
@@ -600,7 +602,8 @@ def _refuse_unknown_outcomes(recording: Recording) -> None:
     if notes := recording.facts.unknown_outcomes:
         raise InvalidRecording(
             f"A model needs to know which calls failed. {notes[0]}. To declare them, pass "
-            "lab.read(path).with_failures(condition), with the condition pl.lit(False) if none did."
+            "lab.read(path).with_failures(condition), with the condition pl.lit(False) if none "
+            "did. For a command, save that with .save(folder), and pass the folder."
         )
 
 

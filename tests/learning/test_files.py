@@ -125,6 +125,13 @@ def test_log_without_statuses_needs_declared_failures(failed, error_rate, tmp_pa
         lab.check(model, path)
 
 
+def test_dataframe_is_learned_like_its_file(tmp_path):
+    rows = pl.DataFrame({"start": range(4), "duration_s": 0.2, "status": [200, 200, 500, 200]})
+    rows.write_csv(tmp_path / "calls.csv")
+    fits = [lab.learn(each).fit["error_rate"].item() for each in (rows, tmp_path / "calls.csv")]
+    assert fits == [0.25, 0.25]
+
+
 def test_limits_of_size_are_reported(traces, monkeypatch):
     monkeypatch.setattr("foundation_lab.recording.traces.requests.MAX_SPANS", 50)
     monkeypatch.setattr(models, "_MAX_WORDS", 10)

@@ -265,7 +265,10 @@ def _bottleneck_of(
 ) -> Bottleneck:
     """Give slots to all that can be the bottleneck, take them from the rest, and search."""
     if has_unobserved(recording.facts.resources):
-        reason = "a SimPy resource was not observed; run the model inside `with lab.record():`"
+        reason = (
+            "a SimPy resource was not observed; create it in a service's `__init__`, or run the "
+            "model inside `with lab.record():`"
+        )
         return Bottleneck(None, {}, (reason,))
     actors = Actors(recording)
     if history.holds_goods().any() and (known := actors.requesters(history.spans)):

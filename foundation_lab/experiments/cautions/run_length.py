@@ -49,10 +49,16 @@ def cautions(settings: Settings, *, only_overload: bool = False) -> Iterator[str
     if growing:
         where = in_runs(growing, settings)
         yield Note(f"A backlog was still growing or had not cleared at the end {where}", run_longer)
-    if short and not only_overload:
+    if only_overload or not short:
+        return
+    where = in_runs(short, settings)
+    if any(run.clients and not run.windows for label in short for run in settings[label]):
+        # Aggregates have no latencies over time, so this was estimated from the load.
+        yield Note(f"The time may have been too short for latency to settle {where}", run_longer)
+    else:
         # A leak, a rush hour and a slowly settling queue all look like this within one run.
         yield Note(
-            f"Latency was not steady {in_runs(short, settings)}",
+            f"Latency was not steady {where}",
             "see `lab.trends(results)`; if it finds no trend, the runs are too short.",
         )
 

@@ -64,7 +64,9 @@ def test_backlog_at_an_own_resource_is_seen_to_grow(keep):
 
 @KEEP
 def test_busy_queue_needs_a_long_run(keep):
-    assert "too short" in cautions(load=0.75, keep=keep, until=30)
+    short = cautions(load=0.75, keep=keep, until=30)
+    assert "too short" in short
+    assert ("lab.trends" in short) == (keep == "events")  # which needs them
     assert cautions(load=0.7, keep=keep, until=300) == ""
 
 

@@ -54,7 +54,7 @@ _CAUSES_AND_REMEDIES: Final = {
     ),
     UNOBSERVED_RESOURCE: (
         "a SimPy resource was not observed",
-        "run the model inside `with lab.record():`",
+        "create it in a service's `__init__`, or run the model inside `with lab.record():`",
     ),
     CALL_OF_PROCESS: (
         "SimPy processes call services outside any request",
