@@ -29,6 +29,7 @@ ONCE_MISJUDGED = (
     5495,  # two thirds of the heartbeats stay away, which is just within the noise at the end
     6011,  # late bids end a failed tender again
     6019,  # a breaker refuses requests before they reach a route
+    7008,  # the rerun without an outage succeeds only after the end
 )
 
 MILD = range(NUMBERS.start // 3, NUMBERS.stop // 3)

@@ -80,8 +80,12 @@ def is_worse(
             fails |= found._replace(before=np.zeros(1)).is_clear(deviations)
         return fails
     if measure == "errors" and pair.after.is_cut_off.sum() >= SMALLEST_BACKLOG:
-        return _fails_more_despite_backlog(pair, starts, ends, deviations)
-    return _is_large_and_clear(pair, measure, starts, ends, deviations)
+        is_found = _fails_more_despite_backlog(pair, starts, ends, deviations)
+    else:
+        is_found = _is_large_and_clear(pair, measure, starts, ends, deviations)
+    if measure == "errors" and pair.before.is_in(State.LATE_OK).sum() >= SMALLEST_BACKLOG:
+        is_found |= _fails_more_than_drained_run(pair, starts, ends, deviations)
+    return is_found
 
 
 def _fails_more_despite_backlog(
@@ -104,6 +108,19 @@ def _fails_more_despite_backlog(
     shows_early = _is_large_and_clear(pair, "errors", starts, settled_ends, deviations)
     shows_anyway = _is_large_and_clear(at_best, "errors", starts, ends, deviations)
     return np.asarray(found & (shows_early | shows_anyway))
+
+
+def _fails_more_than_drained_run(
+    pair: Pair, starts: np.ndarray, ends: np.ndarray, deviations: float | np.ndarray
+) -> np.ndarray:
+    """Allow for the successes that the first run has only after its end."""
+    # Let half of the first run's requests fail at once, and the others succeed in its drain. Then
+    # all that ended within the run failed, and not even a total outage would look worse.
+    before = pair.before.with_state(pair.before.is_in(State.LATE_OK), State.OK)
+    before = before.with_state(before.is_lost, State.FAILED)
+    after = pair.after.with_state(pair.after.is_cut_off, State.OK)  # at best
+    drained = replace(pair, before=before, after=after, part_of=pair.whole)
+    return _is_large_and_clear(drained, "errors", starts, ends, deviations)
 
 
 def _is_large_and_clear(

@@ -2,7 +2,16 @@
 
 import pytest
 
-from foundation_lab import Backend, Simulation, Workload, constant_rate, lab
+from foundation_lab import (
+    Backend,
+    Outage,
+    Simulation,
+    SlowDown,
+    Workload,
+    constant_rate,
+    inject,
+    lab,
+)
 
 
 def shop(seed=1, service_time=0.05):
@@ -20,3 +29,26 @@ def test_an_overload_with_the_usual_error_rate_is_only_a_delay(seed):
     measures = {change.measure for change in lab.compare(usual, overloaded).regressions}
     assert "latency" in measures
     assert measures.isdisjoint({"errors", "unfinished"})
+
+
+@pytest.mark.parametrize(
+    ("fault", "is_harmed"),
+    [(Outage(start=10, duration=20), True), (SlowDown(factor=2, start=10, duration=20), False)],
+)
+def test_failures_are_compared_with_the_late_successes_of_the_rerun(fault, is_harmed):
+    def stalled(seed=1):
+        """Return a model whose requests either fail at once, or succeed after 70 s."""
+        sim = Simulation(seed)
+        front = Backend(sim, "front", service_time=0.001, error_rate=0.5)
+        db = Backend(sim, "db", service_time=70, concurrency=1000)
+
+        def call():
+            yield from front.request()
+            yield from db.request()
+
+        Workload(sim, "web", constant_rate(10), call)
+        inject(sim, front, fault)
+        return sim
+
+    (outcome,) = lab.impact(lab.run(stalled, until=60)).table["outcome"]
+    assert (outcome != "no harm") == is_harmed

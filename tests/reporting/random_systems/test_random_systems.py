@@ -14,6 +14,7 @@ _LATE_RECOVERY = "what is shown of the faulty run is true: the work was as usual
 KNOWN_MISSES = {
     # The baseline is unusually quiet and the run ends in a busy spell, as if harm had lasted.
     ("harsh", 359): "the run alone denies no true recovery",
+    ("harsh", 7015): "the run alone denies no true recovery",
     # A pause only halves the rate of sessions, which one run cannot tell from a change in load.
     ("harsh", 453): "the run alone shows no false recovery",
     # Later work is slower than a short baseline by chance, so the recovery is 7 s late.
