@@ -41,6 +41,7 @@ ONCE_MISJUDGED_MILD = (
     229,  # a backlog delays only three requests after a pause
     287,  # requests are slow by chance long after a fault that only made them fail
     304,  # two votes fail by chance half a minute after a fault
+    2673,  # one request never ends, among ordinary failures and a late success
 )
 
 

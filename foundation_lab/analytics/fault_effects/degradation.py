@@ -57,7 +57,7 @@ NO_BAD_LUCK: Final = 0.05
 Sparse work would otherwise never have enough of them. The value is a convention."""
 
 _BY_CHANCE: Final = 0.001
-"""Stuck work counts if ordinary failures would explain it in fewer runs than this."""
+"""Late failures count if ordinary failures would explain them in fewer runs than this."""
 
 
 def is_worse(
@@ -223,9 +223,8 @@ def leaves_overdue_work(pair: Pair) -> bool:
     """Return whether work hangs that does not hang in the other run."""
     # Work that was only just under way at the end of a period is a victim of the next one.
     ordinary = pair.whole.before.longest_success
-    usual, left = (
-        int(np.sum(run.is_lost & (run.elapsed > ordinary))) for run in (pair.before, pair.after)
-    )
+    overdue = [run[run.is_lost & (run.elapsed > ordinary)] for run in pair.runs]
+    usual, left = map(len, overdue)
     if left and (drained := int(pair.after.is_in(State.LATE_OK, State.DRAINING).sum())):
         from scipy import special  # noqa: PLC0415  (heavy)
 
@@ -233,7 +232,8 @@ def leaves_overdue_work(pair: Pair) -> bool:
         # At an error rate of 10 %, we expect 20 in a backlog of 200, and only 35 or more count.
         error_rate = pair.whole.before.failures / max(pair.whole.before.judged, 1)
         if special.bdtrc(left - 1, left + drained, error_rate) > _BY_CHANCE:
-            return False
+            # That excuses no work that never ended.
+            usual, left = (int(run.is_in(State.STUCK).sum()) for run in overdue)
     return is_clearly_more(left, usual) if usual else left > 0
 
 

@@ -4,6 +4,7 @@ import pytest
 
 from foundation_lab import (
     Backend,
+    LostResponse,
     Outage,
     Simulation,
     SlowDown,
@@ -52,3 +53,14 @@ def test_failures_are_compared_with_the_late_successes_of_the_rerun(fault, is_ha
 
     (outcome,) = lab.impact(lab.run(stalled, until=60)).table["outcome"]
     assert (outcome != "no harm") == is_harmed
+
+
+def test_ordinary_failures_do_not_explain_a_request_that_never_ends():
+    def slow(seed=1):
+        sim = Simulation(seed)
+        db = Backend(sim, "db", service_time=3, concurrency=100, error_rate=0.1)
+        Workload(sim, "web", constant_rate(1), db.request)
+        inject(sim, db, LostResponse(probability=1, start=10.5, duration=1))
+        return sim
+
+    assert lab.impact(lab.run(slow, until=60)).table["outcome"].to_list() == ["left stuck work"]
