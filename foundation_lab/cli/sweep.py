@@ -341,7 +341,7 @@ def gate(
 
     Exits with code 0 if every run meets every objective and limit, 1 if any is missed, 2 if there
     is nothing to check, and 3 if a run ends with an error. Summary files from a previous gate are
-    overwritten, unless they were edited.
+    overwritten, unless they were edited. $GITHUB_STEP_SUMMARY is appended to.
     """
     from foundation_lab.output.ownership import GATE_SUMMARY, with_checksum
     from foundation_lab.output.reservation import reserved

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Final
 
 from foundation_lab.errors import FoundationLabError, warn
 from foundation_lab.output.ownership import with_checksum
+from foundation_lab.output.reservation import is_step_summary
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -56,6 +57,11 @@ def write_page(
         warn(f"{output.path} {problem}, because {reason}", WrittenAsHtml)
 
 
+def ending_of(path: Path) -> str:
+    """Return the ending that selects the format of a file."""
+    return ".md" if is_step_summary(path) else path.suffix.lower()
+
+
 def _is_pdf(path: Path) -> bool:
     if not path.is_file():
         return False
@@ -70,7 +76,7 @@ def _content(
     markdown: Callable[[], str] | None,
 ) -> tuple[bytes, str | None]:
     """Return the bytes of the file and, if they are HTML against its ending, the reason."""
-    ending = output.path.suffix.lower()
+    ending = ending_of(output.path)
     if ending == ".xlsx" and workbook is not None:
         return workbook(), None
     if ending in OF_MARKDOWN and markdown is not None:

@@ -58,6 +58,12 @@ def expanded(path: str | os.PathLike[str]) -> Path:
     return Path(os.path.expanduser(path))  # noqa: PTH111  (pathlib refuses names such as ~backup)
 
 
+def is_step_summary(path: Path) -> bool:
+    """Return whether a path is the Markdown file that the commands of a GitHub step share."""
+    summary = os.environ.get("GITHUB_STEP_SUMMARY", "")
+    return bool(summary) and Path(os.path.realpath(path)) == Path(os.path.realpath(summary))
+
+
 class Output:
     """A file or folder reserved for this process.
 
@@ -114,11 +120,23 @@ class Output:
             ) from error
 
 
+class _Addition(Output):
+    """An output that is appended to its file, beside those of other programs."""
+
+    def _move_to_path(self) -> None:
+        with self._target.open("ab") as file:
+            # One write, since others may append too. The last of them may not have ended its line.
+            file.write(b"\n" + self.new.read_bytes())
+        placed.append(self.path)
+
+
 @contextmanager
 def reserved(
     path: str | Path, kind: Kind, *, force: bool = False, cli: bool = False
 ) -> Iterator[Output]:
     """Reserve a file or folder for this process within the block.
+
+    The summary of a step on GitHub Actions is not reserved, and the output is appended to it.
 
     Args:
         path: The final path of the output.
@@ -137,15 +155,21 @@ def reserved(
     path = expanded(path)
     require_valid_name(path)
     target = Path(os.path.realpath(path))
-    require_replaceable(path, kind, force=force, cli=cli)
-    _require_folder_around(path, cli=cli)
+    is_shared = kind.noun == "file" and is_step_summary(path)
+    if not is_shared:
+        require_replaceable(path, kind, force=force, cli=cli)
+        _require_folder_around(path, cli=cli)
     remove_abandoned(Path(tempfile.gettempdir()))
     scratch = None
     try:
         with uninterrupted(), disk_named(path):
             target.parent.mkdir(parents=True, exist_ok=True)
-            scratch = Scratch(target.with_name(f".{_short(target.name)}{SUFFIX}"))
-            output = Output(path, kind, scratch, force=force, cli=cli)
+            if is_shared:
+                scratch = Scratch.temporary()
+                output: Output = _Addition(path, kind, scratch, force=force, cli=cli)
+            else:
+                scratch = Scratch(target.with_name(f".{_short(target.name)}{SUFFIX}"))
+                output = Output(path, kind, scratch, force=force, cli=cli)
         yield output
     except BlockingIOError as error:
         if scratch is not None:

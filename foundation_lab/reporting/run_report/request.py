@@ -8,7 +8,7 @@ from functools import cached_property
 from typing import TYPE_CHECKING
 
 from foundation_lab.analytics.overview.api import overview_of_run
-from foundation_lab.output.pages import OF_MARKDOWN
+from foundation_lab.output.pages import OF_MARKDOWN, ending_of
 from foundation_lab.reporting.findings.opening import reasons
 
 if TYPE_CHECKING:
@@ -38,7 +38,7 @@ class Medium(Flag):
     @classmethod
     def of_file(cls, path: Path) -> Medium:
         """Return the medium that a file's extension selects."""
-        extension = path.suffix.lower()
+        extension = ending_of(path)
         if extension == ".xlsx":
             return cls.WORKBOOK
         return cls.MARKDOWN if extension in OF_MARKDOWN else cls.PAGE
