@@ -14,7 +14,7 @@ from foundation_lab.errors import with_tls_remedy
 from foundation_lab.output.http_logs import unlogged
 from foundation_lab.output.retry_after import retry_after
 from foundation_lab.telemetry.masking import MASK, without_known, without_passwords
-from foundation_lab.telemetry.muting import may_notify
+from foundation_lab.telemetry.muting import WITHHELD, may_notify, withhold_request
 from foundation_lab.units.quantities import seconds
 
 if TYPE_CHECKING:
@@ -61,7 +61,8 @@ class HttpNotifier:
     """Posts a JSON object for each notification when it is flushed.
 
     Failures raise no exception; they are listed in `results`. In an experiment or a rerun, the
-    notifier neither keeps nor sends anything.
+    notifier neither keeps nor sends anything. For a test's later seeds, and its other repetitions
+    outside a race search, it lists each notification in `results` as not sent.
 
     Notifications are sent in order. A notification is retried if it gets status 429, status 5xx or
     no response, so a server may receive it twice. The notifier waits as long as the header
@@ -119,7 +120,11 @@ class HttpNotifier:
 
     def notify(self, notification: Notification) -> None:
         """Keep a notification for the next flush."""
-        if may_notify():  # or else a later run with this notifier would send it
+        if not may_notify():  # a later run with this notifier would send what it keeps
+            return
+        if withhold_request():
+            self.results.append(Posted(notification, None, WITHHELD, 0))
+        else:
             self.pending.append(notification)
 
     def flush(self) -> None:

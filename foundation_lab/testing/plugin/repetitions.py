@@ -131,9 +131,30 @@ def run_on(bench: Bench, item: Any, nextitem: Any, *, is_compared: bool = True) 
         item.stash[_FIXTURES] = item._request, item.funcargs
     with ExitStack() as block:
         block.enter_context(gathering(bench.verdicts))
+        if _FIRST in item.stash or bench.run is not None:
+            block.enter_context(_without_requests(item, bench, nextitem))
         if is_compared and not runs_unchanged(item):  # whose modules may have stored a time
             item.stash[_BEGAN] = block.enter_context(same_start(item.stash.get(_BEGAN, None)))
         return Round(bench, runtestprotocol(item, log=False, nextitem=nextitem))
+
+
+@contextmanager
+def _without_requests(item: Any, bench: Bench, nextitem: Any) -> Iterator[None]:
+    """Keep the HTTP notifiers of a rerun from sending, and say so if the test fails."""
+    from foundation_lab.telemetry.muting import WITHHELD, withholding_requests  # noqa: PLC0415  (heavy)
+
+    def explain() -> None:
+        note = "notifications", f"{WITHHELD}. Assert on an InMemoryNotifier instead."
+        if note not in bench.notes:
+            bench.notes.append(note)
+
+    with ExitStack() as block:
+        block.enter_context(withholding_requests(explain))
+        # The last round also tears down wider fixtures, which repeats nothing. The parent's latest
+        # finalizer runs before theirs, and after those of the test's own fixtures.
+        if nextitem is not item.parent and item.parent in item.session._setupstate.stack:
+            item.parent.addfinalizer(block.close)
+        yield
 
 
 def can_have_own_clock(item: Any, trial: Trial, plan: Plan) -> bool:

@@ -57,11 +57,13 @@ def swept(item: Any, plan: Plan, nextitem: Any) -> Round:
 
 
 def run_and_keep(item: Any, plan: Plan, nextitem: Any, folder: str) -> None:
-    """Run a test once, and save its result for another run of pytest."""
+    """Run a test once, and save its result for another run of pytest, which has run it too."""
+    from foundation_lab.telemetry.muting import withholding_requests  # noqa: PLC0415
     from foundation_lab.testing.plugin.determinism.comparison import outcome  # noqa: PLC0415
     from foundation_lab.testing.plugin.determinism.subprocess_run import keep_round  # noqa: PLC0415
 
-    done = run_round(item, plan.trials[0], plan, nextitem)
+    with withholding_requests():
+        done = run_round(item, plan.trials[0], plan, nextitem)
     keep_round(folder, item.nodeid, done, outcome(done))
     log_reports(item, done.reports)
 
