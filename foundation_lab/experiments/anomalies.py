@@ -12,6 +12,7 @@ from functools import partial
 from numbers import Integral
 from typing import TYPE_CHECKING, Any, Literal
 
+from foundation_lab._interface.interrupts import heeding_interrupts
 from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.analytics.analyses import referrals
 from foundation_lab.analytics.analyses.anomalies import wording
@@ -152,6 +153,7 @@ def _require_reruns(data: Any, seeds: object) -> None:
             )
 
 
+@heeding_interrupts()
 def _with_other_seeds(survey: Survey[Summary], data: Any, seeds: int) -> Survey[Summary]:
     """Return the survey of `data`, with each run's anomalies decided by `seeds` runs in total."""
     variants = []

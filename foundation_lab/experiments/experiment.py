@@ -16,6 +16,7 @@ from typing import Any, Final, NamedTuple, Self, cast
 
 import numpy as np
 
+from foundation_lab._interface.interrupts import heeding_interrupts
 from foundation_lab.errors import (
     DoubtfulResult,
     DoubtfulRuntimeWarning,
@@ -256,6 +257,8 @@ class Experiment:
                     task = Task(self._entries[runs].job, seed)
                     runs_of[task], turn_of[task] = runs, len(runs.seeds)
         self._planned += len(runs_of)
+        if runs_of and self.progress is True and self._show is not None:
+            self._show(self._done, self._planned)  # a callback hears only of finished runs
         for task, answer in self._pool.run(sorted(runs_of, key=turn_of.__getitem__)):
             finished = _without_secrets(answer, runs_of[task])
             if finished.outcome.is_refusal:
@@ -326,10 +329,11 @@ class Experiment:
             consumers = [name for runs in self._entries for name in runs.model.layout.consumers]
             self._check_metrics(without_requests(sorted(clients), consumers))
         with ExitStack() as stack:
+            stack.enter_context(heeding_interrupts())
             if self.out is not None:
                 self._store = stack.enter_context(store.opened(expanded(self.out)))
             if self.progress is True:
-                self._show = stack.enter_context(Progress(self.name, "runs")).update
+                self._show = stack.enter_context(Progress(self.name, "runs", delay=0)).update
             else:
                 self._show = self.progress or None
             stack.callback(self._pool.close)

@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias
 import numpy as np
 import polars as pl
 
+from foundation_lab._interface.interrupts import heeding_interrupts
 from foundation_lab.analytics.explore.windows import TooManyWindows
 from foundation_lab.analytics.repeats import Found, Repeats
 from foundation_lab.errors import EventsNotKept, InvalidRecording, ignoring_warnings
@@ -64,7 +65,8 @@ def repeat(
         EventsNotKept: The model is a function that returns neither events nor lists.
         InvalidRecording: A run was not kept, and its model has changed or was not saved.
     """
-    answers = dict(_answers(results, examine, skips_warm_up=skips_warm_up))
+    with heeding_interrupts():
+        answers = dict(_answers(results, examine, skips_warm_up=skips_warm_up))
     by_setting: list[dict[int, Found]] = [{} for _ in results.runs]
     refused = []
     for place, runs in enumerate(results.runs):

@@ -41,17 +41,20 @@ class Progress:
     Args:
         name: What is running.
         unit: What is counted, such as ``runs``.
+        delay: The seconds before anything is shown, by default `DELAY`. Work that may not update
+            the bar for a long time shows it at once.
 
     Attributes:
         is_visible: Whether there is a place to show it.
         figure: Shown below the bar; its last state remains.
     """
 
-    def __init__(self, name: str, unit: str) -> None:
+    def __init__(self, name: str, unit: str, *, delay: float | None = None) -> None:
         self.is_visible = False
         self.figure: Figure | None = None
         self._name = "".join(each if each.isprintable() else " " for each in name)
         self._unit = unit
+        self._delay = DELAY if delay is None else delay
         self._display: Any = None
         self._history: list[tuple[float, float]] = []
         self._due = 0.0
@@ -61,7 +64,7 @@ class Progress:
         has_place = in_notebook() or (sys.stderr is not None and sys.stderr.isatty())
         if has_place and not (workers and workers.parent_process()):
             self.is_visible = _screen.acquire(blocking=False)
-            self._due = perf_counter() + DELAY
+            self._due = perf_counter() + self._delay
         return self
 
     def __exit__(self, kind: object, *_: object) -> None:

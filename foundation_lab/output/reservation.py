@@ -21,6 +21,7 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
+from foundation_lab._interface.interrupts import heeding_interrupts
 from foundation_lab.output.file_names import DEVICES_OF_WINDOWS
 from foundation_lab.output.ownership import Kind
 from foundation_lab.output.scratch import (
@@ -295,7 +296,8 @@ def whole_or_interrupted() -> Iterator[None]:
     """
     pressed = len(interrupts)
     try:
-        yield
+        with heeding_interrupts():
+            yield
     finally:
         # Ctrl-C cuts only the main thread's run short.
         if len(interrupts) > pressed and threading.current_thread() is threading.main_thread():

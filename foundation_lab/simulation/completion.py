@@ -5,6 +5,7 @@ from __future__ import annotations
 from contextlib import ExitStack, contextmanager
 from typing import TYPE_CHECKING
 
+from foundation_lab._interface.interrupts import raise_discarded_interrupt
 from foundation_lab.errors import SimulationFailed
 from foundation_lab.output.progress import Progress
 from foundation_lab.output.reservation import at_first_interrupt
@@ -51,6 +52,7 @@ def complete(
         sim._ending.is_interrupted = True
         sim.stop()
 
+    raise_discarded_interrupt()
     try:
         with (
             Scope("model"),

@@ -2,6 +2,7 @@
 
 import re
 import sys
+from functools import partial
 from itertools import count
 from types import SimpleNamespace
 
@@ -11,6 +12,7 @@ from typer.testing import CliRunner
 
 from foundation_lab import Backend, Outage, Simulation, Window, Workload, inject, lab, poisson
 from foundation_lab.cli.app import app
+from foundation_lab.errors import RunInterrupted
 from foundation_lab.experiments.impact.counterfactuals import counterfactual_for_report
 from foundation_lab.output import progress
 from foundation_lab.output.progress import Progress
@@ -69,6 +71,27 @@ def test_sweep_shows_its_bar_and_none_of_its_runs(notebook, at_once):
     lab.sweep(lambda seed: len(lab.run("first_run", until=40, seed=seed)), seeds=2, workers=0)
     assert "2 of 2 runs, 0 s left" in notebook[-2]
     assert "virtual" not in "".join(notebook)
+
+
+@pytest.mark.parametrize(
+    "verb", [lab.sweep, partial(lab.fault_sweep, at_most={"p50": "1s"})], ids=["sweep", "faults"]
+)
+def test_bar_of_an_experiment_is_there_before_its_first_run(notebook, verb):
+    bars = []
+
+    def stop():
+        bars.append(len(notebook))
+        raise KeyboardInterrupt
+
+    def model(seed):
+        sim = with_two_faults(seed)
+        sim.call_at(1, stop)
+        return sim
+
+    with pytest.warns(RunInterrupted):
+        verb(model, seeds=2, until=12, workers=0)
+    assert bars == [1]
+    assert notebook[-1] == ""
 
 
 @pytest.mark.parametrize("run", [lab.run, lab.aggregate])

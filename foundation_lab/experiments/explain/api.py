@@ -6,6 +6,7 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast
 
+from foundation_lab._interface.interrupts import heeding_interrupts
 from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.errors import InvalidRecording, SimulationFailed
 from foundation_lab.experiments.explain.causes import leading_to
@@ -109,6 +110,7 @@ def explain(
     return explanation_of(recording, rule)
 
 
+@heeding_interrupts()
 def explanation_of(
     run: Recording,
     rule: str | None = None,

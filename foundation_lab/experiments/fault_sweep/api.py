@@ -7,6 +7,7 @@ import sys
 from itertools import cycle, islice
 from typing import TYPE_CHECKING, Any, Final, cast, overload
 
+from foundation_lab._interface.interrupts import heeding_interrupts
 from foundation_lab._interface.suggestions import explains_options
 from foundation_lab.errors import ignoring_warnings
 from foundation_lab.experiments.experiment import Experiment, next_seeds
@@ -59,6 +60,7 @@ def fault_sweep(model: Runnable, *, schedules: None = None, **options: Any) -> F
 @overload
 def fault_sweep(model: Runnable, *, schedules: int, **options: Any) -> FaultSchedules: ...
 @explains_options(Experiment)
+@heeding_interrupts()
 def fault_sweep(
     model: Runnable,
     *,

@@ -60,17 +60,18 @@ class Session:
     def __post_init__(self) -> None:
         progress = self.experiment.progress
         self.has_bar = progress is True
-        self._bar = Progress(self.experiment.name, "runs")
+        self._bar = Progress(self.experiment.name, "runs", delay=0)
         self._meter = Meter(self._bar, progress if callable(progress) else None)
         self.experiment.progress = self._meter
 
     @contextmanager
     def running(self, most_runs: int) -> Iterator[None]:
         """Open the experiment for a search with at most so many runs. Ctrl-C ends the block."""
-        self._meter.expect(1 + len(self.seeds) + most_runs, "checking the model without faults")
+        checking = "checking the model without faults"
+        self._meter.expect(1 + len(self.seeds) + most_runs, checking)
         with self.experiment, ExitStack() as stack:
             if self.has_bar:
-                stack.enter_context(self._bar)
+                stack.enter_context(self._bar).show(checking)
             yield
             self._meter.finish()
 

@@ -7,6 +7,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any, Final, cast
 
+from foundation_lab._interface.interrupts import heeding_interrupts
 from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.analytics.fault_effects.counterfactual import (
     Counterfactual,
@@ -121,6 +122,7 @@ def impact_for_report(run: Recording, faults: int) -> Impact | str:
     return "a rerun differs even before the first fault" if is_doubtful else found
 
 
+@heeding_interrupts()
 def _measured(run: Recording, work: str | None = None) -> Impact:
     measured = FaultEffects(run, work)
     if not measured.faults:

@@ -27,6 +27,7 @@ from functools import cached_property
 from queue import Empty, SimpleQueue
 from typing import Any, Final, NamedTuple
 
+from foundation_lab._interface.interrupts import raise_discarded_interrupt
 from foundation_lab.experiments.outcome import Outcome, failure
 from foundation_lab.experiments.reuse.fingerprint import Fingerprint, Variable
 from foundation_lab.experiments.reuse.inputs import Input, Watch
@@ -187,10 +188,12 @@ class Pool:
             if self._waiting and self._stays_here(volume):
                 task = self._waiting.popleft()
                 yield task, self._run_here(task)
+                free_finished_runs()  # only now, or Ctrl-C in a collection would lose that run
             elif self._waiting and self._has_room(self._waiting[0]):
                 self._submit(self._waiting.popleft())
             else:
                 yield from self._wait()
+            raise_discarded_interrupt()
 
     def final_check(self) -> Iterator[str]:
         """Yield the changed module variables that local workers skipped after their last run."""
@@ -226,7 +229,6 @@ class Pool:
         began = time.process_time()
         finished = watched_run(task.job.run, task.seed, self._watch)
         self._seconds_here += time.process_time() - began
-        free_finished_runs()
         return finished
 
     def _has_room(self, task: Task) -> bool:

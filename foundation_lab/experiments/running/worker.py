@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import gc
 import pickle
 import threading
 import time
 from typing import Final, NamedTuple
 
+from foundation_lab._interface.interrupts import collect
 from foundation_lab.experiments.running import idle_workers
 from foundation_lab.experiments.running.process import Process
 from foundation_lab.simulation.ending.finished_runs import free_finished_runs
@@ -66,7 +66,7 @@ def collect_garbage() -> None:
     if not _next_collection:
         _next_collection = began + FIRST_GC_SECONDS
     elif began >= _next_collection:
-        gc.collect()
+        collect()
         duration = time.process_time() - began
         _next_collection = began + GC_PERIOD * duration
 

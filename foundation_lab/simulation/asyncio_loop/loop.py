@@ -18,7 +18,6 @@ from __future__ import annotations
 
 import asyncio
 import errno
-import gc
 import signal
 import socket
 import sys
@@ -38,6 +37,7 @@ from weakref import WeakKeyDictionary, WeakValueDictionary
 
 from simpy.core import EmptySchedule, StopSimulation
 
+from foundation_lab._interface.interrupts import collect
 from foundation_lab.errors import LivelockError, SchedulingError, TaskFailed
 from foundation_lab.simulation.asyncio_loop.blocking import (
     refuse_blocking_clients,
@@ -535,7 +535,7 @@ class VirtualLoop(_Loop):
         """
         unseen = {task.number for task in self._unseen()}
         if not unseen <= self._kept:
-            gc.collect()
+            collect()
         self._kept = unseen
 
     def explanations(self) -> list[str]:

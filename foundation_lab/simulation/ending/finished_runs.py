@@ -11,6 +11,7 @@ from __future__ import annotations
 import gc
 from typing import Final
 
+from foundation_lab._interface.interrupts import collect
 from foundation_lab.recording.retention import Snapshots
 from foundation_lab.simulation.ending.model_call import current_call
 
@@ -27,6 +28,6 @@ def free_finished_runs() -> None:
     """
     if Snapshots.new_events >= MANY_EVENTS and gc.isenabled() and current_call() is None:
         Snapshots.new_events = 0
-        gc.collect()
+        collect()
         for release in Snapshots.releases:
             release()

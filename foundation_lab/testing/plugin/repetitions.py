@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
+from foundation_lab._interface.interrupts import heeding_interrupts
 from foundation_lab.testing.plugin.name_conflicts import options_of_a_rerun
 from foundation_lab.testing.plugin.plan import plan_of, runs_unchanged
 
@@ -130,6 +131,7 @@ def run_on(bench: Bench, item: Any, nextitem: Any, *, is_compared: bool = True) 
             item._initrequest()
         item.stash[_FIXTURES] = item._request, item.funcargs
     with ExitStack() as block:
+        block.enter_context(heeding_interrupts())
         block.enter_context(gathering(bench.verdicts))
         if _FIRST in item.stash or bench.run is not None:
             block.enter_context(_without_requests(item, bench, nextitem))

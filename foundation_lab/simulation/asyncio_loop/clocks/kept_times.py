@@ -14,7 +14,6 @@ garbage does not count. Times in files, databases and arrays are not found, and 
 from __future__ import annotations
 
 import _datetime  # type: ignore[import-not-found]
-import gc
 import inspect
 import sys
 import weakref
@@ -25,6 +24,7 @@ from math import inf
 from traceback import walk_stack
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar
 
+from foundation_lab._interface.interrupts import collect
 from foundation_lab.errors import DoubtfulRuntimeWarning, warn
 from foundation_lab.simulation.asyncio_loop.clocks import cycles, readers
 from foundation_lab.simulation.asyncio_loop.readings import SECOND, is_whole_milliseconds
@@ -179,7 +179,7 @@ class KeptTimes:
             return bool(left)
         self._drop_unused(cycles.references_from_garbage(self._owners))
         if self._times.keys() & keys:
-            gc.collect()
+            collect()
             self._drop_unused()
         if left := self._times.keys() & keys:
             self._path.lead_to(left)

@@ -16,6 +16,7 @@ from typing import Any, Final, NamedTuple
 
 import pytest
 
+from foundation_lab._interface.interrupts import collect
 from foundation_lab.telemetry.muting import notifying
 from foundation_lab.testing.plugin.hanging import restart_timeout
 from foundation_lab.testing.plugin.plan import Plan
@@ -222,7 +223,7 @@ def _collect_garbage(*, is_full: bool) -> None:
     logging.disable()
     try:
         with warnings.catch_warnings(action="ignore"):
-            gc.collect(2 if is_full else 0)
+            collect(2 if is_full else 0)
     finally:
         logging.disable(level)
 
