@@ -43,6 +43,9 @@ class State(IntEnum):
 LOST: Final = (State.LATE_FAILED, State.STUCK, State.OVERDUE)
 """The states of unfinished work that then failed, never ended or looks stuck."""
 
+UNKNOWN: Final = (State.OVERDUE, State.DRAINING)
+"""The states of the work that gives bounds."""
+
 
 @dataclass(frozen=True)
 class Items:

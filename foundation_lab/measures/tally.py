@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 import numpy as np
 
 from foundation_lab.measures.durations import Batch, Durations
-from foundation_lab.measures.items import ROUNDING, State
+from foundation_lab.measures.items import ROUNDING, UNKNOWN, State
 from foundation_lab.measures.periods import cuts_of
 
 if TYPE_CHECKING:
@@ -200,7 +200,7 @@ def tally_of(*parts: Part) -> Tally:
         failed=failed,
         stuck=counted(left_in(State.STUCK)),
         latencies=durations(has_latency.nonzero()[0]),
-        unknown=durations(left_in(State.OVERDUE, State.DRAINING)),
+        unknown=durations(left_in(*UNKNOWN)),
         cut_off=durations(cut_off),
         finished=finished,
         completed=completed,

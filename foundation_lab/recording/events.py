@@ -49,6 +49,7 @@ from foundation_lab.recording.traces.attributes import with_attributes
 from foundation_lab.recording.traces.failures import with_root_errors, with_roots_of_requests
 from foundation_lab.recording.work.declared.open_spans import open_requests_or_spans
 from foundation_lab.recording.work.elsewhere import warn_if_work_is_elsewhere
+from foundation_lab.recording.work.estimates import unfollowed_suspects
 from foundation_lab.recording.work.kinds import REQUESTS, SESSIONS, Work, main_work, stream_named
 from foundation_lab.recording.work.period import period_between
 from foundation_lab.telemetry.event import catalogue, fields_of, is_dotted
@@ -73,6 +74,7 @@ if TYPE_CHECKING:
     import pandas as pd
 
     from foundation_lab.recording.dates import Frame
+    from foundation_lab.recording.followed_work import Estimate
     from foundation_lab.recording.metrics.recorded import RecordedSamples
     from foundation_lab.recording.recorder import Recorder
     from foundation_lab.recording.storage.frames import Rows
@@ -891,6 +893,11 @@ class Events:
         if not self.sessions.is_empty():
             return self.sessions
         return dataframes.in_place_of(self.calls.drop(*ROOT_COLUMNS), self.counts)
+
+    @property
+    def _unfollowed_suspects(self) -> tuple[Estimate, ...]:
+        """The streams that needed a drain phase, and had none to the end of their work."""
+        return unfollowed_suspects(self)
 
     @property
     def _in_memory(self) -> Rows | None:

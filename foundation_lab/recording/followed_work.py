@@ -50,7 +50,8 @@ class Estimate(msgspec.Struct, frozen=True):
     Attributes:
         kind, group: As in `FollowedWork`.
         in_flight: The number of requests, messages or sessions that had not ended.
-        overdue: How many of them look stuck or form a backlog, and so give its figures bounds.
+        overdue: How many of them have an unknown outcome, and so give its figures bounds. Up to
+            version 0.11.0, only those that looked stuck or formed a backlog did.
         reason: Why the run could not be drained. ``None`` if no attempt was made.
     """
 
@@ -59,6 +60,10 @@ class Estimate(msgspec.Struct, frozen=True):
     in_flight: int
     overdue: int
     reason: str | None = None
+
+    def is_about(self, kind: str, group: str) -> bool:
+        """Return whether the work of a client, queue or protocol is part of this stream."""
+        return self.kind == kind and self.group in {"", group}
 
 
 class LaterWork(msgspec.Struct, frozen=True):
@@ -90,7 +95,7 @@ class LaterWork(msgspec.Struct, frozen=True):
         rest: StateName = "STUCK"
         if not self.overdue:
             rest = "IN_FLIGHT"
-        elif any(each.kind == self.kind and each.group in {"", self.group} for each in estimates):
+        elif any(each.is_about(self.kind, self.group) for each in estimates):
             rest = "OVERDUE"  # some of it succeeded in the drain phase, but it does not say which
         return FollowedWork(self.kind, self.group, items, rest=rest, standstill=self.standstill)
 

@@ -10,10 +10,10 @@ from foundation_lab.measures.items import ROUNDING, State
 from foundation_lab.recording.aggregates.followed import unpacked
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Iterable, Mapping
 
     from foundation_lab.measures.items import Numbers
-    from foundation_lab.recording.followed_work import FollowedWork, StateName
+    from foundation_lab.recording.followed_work import Estimate, FollowedWork, StateName
     from foundation_lab.recording.schema import Facts
 
 NEVER_ENDED: Final = (State.STUCK, State.OVERDUE)
@@ -51,8 +51,22 @@ def overlaid(base: FinalStates, items: Mapping[StateName, bytes], starts: Number
 def state_of_overdue(facts: Facts, kind: str, group: str) -> State:
     """Return the state of the requests, messages, sessions or spans that `overdue` finds stuck."""
     # Up to version 0.10.0, a drain phase that confirmed the heuristic stored nothing.
-    is_in_doubt = any(each.kind == kind and each.group in {"", group} for each in facts.estimates)
+    is_in_doubt = any(each.is_about(kind, group) for each in facts.estimates)
     return State.STUCK if facts.is_drained and not is_in_doubt else State.OVERDUE
+
+
+def is_all_unknown(estimates: Iterable[Estimate], kind: str, group: str) -> bool:
+    """Return whether none of a group's unfinished work counts as merely cut off.
+
+    Age cannot tell which items of a suspect are harmless. In a retry storm, the requests in flight
+    are all younger than the timeout, and nearly all of them are about to fail.
+    """
+    return any(each.is_about(kind, group) and each.overdue == each.in_flight for each in estimates)
+
+
+def has_stored_verdicts(facts: Facts) -> bool:
+    """Return whether a run states what became of its suspects; `sim.recording` does not."""
+    return bool(facts.estimates or facts.is_drained or facts.followed)
 
 
 def _matches(wanted: Numbers, starts: Numbers, slack: float) -> tuple[Numbers, Numbers]:

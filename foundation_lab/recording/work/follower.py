@@ -23,17 +23,16 @@ from collections import defaultdict
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 import numpy as np
-from msgspec.structs import replace
 
 from foundation_lab.measures.backlog import SMALLEST_BACKLOG
-from foundation_lab.recording.followed_work import FollowedWork, packed
+from foundation_lab.recording.followed_work import Estimate, FollowedWork, packed
 from foundation_lab.recording.work import overdue
 from foundation_lab.recording.work.from_aggregates import MESSAGES
 from foundation_lab.recording.work.sequels import Sequel, Sequels
 from foundation_lab.units.instants import reached
 
 if TYPE_CHECKING:
-    from foundation_lab.recording.followed_work import Estimate, StateName
+    from foundation_lab.recording.followed_work import StateName
     from foundation_lab.recording.work.suspects import Suspect
     from foundation_lab.telemetry.record import Record
 
@@ -108,6 +107,18 @@ class Follower:
         else:
             self._is_overtaken |= is_ok
 
+    def forget_failures_at(self, time: float) -> None:
+        """Reopen the items that failed when an exception aborted the drain phase.
+
+        The exception fails the item that raised it. But the model need not be valid after its run,
+        as when it reads a table with one row for each hour, so that says nothing about the item.
+        """
+        self._ends = [
+            end
+            for end in self._ends
+            if end.is_ok or not reached(time, now=end.start + end.duration)
+        ]
+
     def is_draining(self, now: float) -> bool:
         """Return whether some of the work is left, but is still being worked off."""
         since, until = self._horizon
@@ -160,18 +171,12 @@ class Follower:
         """Return the result of a drain phase that was aborted, if it has observed anything."""
         if not self._ends:
             return None
-        guess = self.suspect.guess
-        if guess.overdue:
-            return self._with_rest("OVERDUE", now)
-        return self._with_rest("DRAINING" if guess.has_backlog else "IN_FLIGHT", now)
+        return self._with_rest("OVERDUE" if self.suspect.guess.overdue else "DRAINING", now)
 
     def estimate(self, reason: str) -> Estimate:
         """Return the note that the drain phase was aborted, for some `reason`."""
-        whole = self.suspect.estimate(reason)
-        if not self._ends:
-            return whole
-        unknown = self.still_open if whole.overdue else 0
-        return replace(whole, in_flight=self.still_open, overdue=unknown)
+        unknown = self.still_open
+        return Estimate(self.suspect.trail.kind, self.suspect.group, unknown, unknown, reason)
 
     def _with_rest(self, rest: StateName, now: float) -> FollowedWork:
         items: dict[StateName, bytes] = {

@@ -14,14 +14,16 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 import numpy as np
 
 from foundation_lab.measures.durations import Batch
-from foundation_lab.measures.items import State
+from foundation_lab.measures.items import UNKNOWN, State
 from foundation_lab.measures.tally import Tally
 from foundation_lab.recording.aggregates.aggregates import merged
 from foundation_lab.recording.aggregates.followed import listed_in
 from foundation_lab.recording.aggregates.moments import Moments
 from foundation_lab.recording.aggregates.sketch import Sample, Sketch
 from foundation_lab.recording.aggregates.summaries import Measured
+from foundation_lab.recording.aggregates.tally import OTHER
 from foundation_lab.recording.sessions.labels import noun_for
+from foundation_lab.recording.time_units import has_own_clock
 from foundation_lab.recording.work import custom_events, final_states, kinds, overdue
 from foundation_lab.telemetry.event import catalogue
 from foundation_lab.telemetry.events import coordination, model, queue, request, server
@@ -149,7 +151,7 @@ class CountedWork(NamedTuple):
         unjudged = max(in_flight - count(*State), 0)  # such as messages that are not due yet
         return Tally.of_totals(
             latencies=[sample.batch(moments.mean or 0)],
-            unknown=batches(State.OVERDUE, State.DRAINING),
+            unknown=batches(*UNKNOWN),
             cut_off=[*batches(State.IN_FLIGHT), _alike(unjudged, 0.0)],
             count=self.finished + count(*State) - count(State.IN_FLIGHT),
             failed=math.nan if self.ok is None else failed,
@@ -304,8 +306,19 @@ def _left_by_group(run: Aggregates, trail: Trail) -> dict[str, _Left]:
             found[group] = _left_after(followed, totals[group], guess.total_age, run.facts.until)
         else:
             lost = final_states.state_of_overdue(run.facts, trail.kind, group)
-            found[group] = _Left(guess, unfollowed(guess, totals[group].open, lost))
+            is_unknown = _is_unfollowed_suspect(run, trail, group, guess, totals[group])
+            held_up = guess._replace(has_backlog=guess.has_backlog or is_unknown)
+            found[group] = _Left(guess, unfollowed(held_up, totals[group].open, lost))
     return found
+
+
+def _is_unfollowed_suspect(
+    run: Aggregates, trail: Trail, group: str, guess: overdue.OpenWork, totals: overdue.Counted
+) -> bool:
+    if final_states.has_stored_verdicts(run.facts):
+        return final_states.is_all_unknown(run.facts.estimates, trail.kind, group)
+    needs_drain = run.facts.is_simulated and not has_own_clock(run) and group != OTHER
+    return needs_drain and totals.open > 0 and overdue.is_suspect(guess, totals, run)
 
 
 def _left_after(

@@ -17,9 +17,9 @@ An age of 8 s is normal, because it is less than twice the longest duration. The
 that 1 in 2,400 healthy requests exceeds 15 s, which could still happen to one of the dozens that
 started early enough. Only 1 in 23,000 exceeds 40 s, so that request is stuck.
 
-If the simulation can be continued, the heuristic only triggers a drain phase (see `suspects`). For
-imported telemetry, and for simulations that the user drives directly, it decides which work has an
-unknown outcome, and so gives the figures bounds.
+In a simulation, the heuristic only selects the groups that need a drain phase (see `is_suspect`).
+For work that is never drained, such as imported telemetry, it decides which items have an unknown
+outcome, and so give the figures bounds.
 
 Every verdict uses this module, mostly through `Work`. A work item (a *piece* in the code) is one
 request, message or session. It is in flight (*open*) until it ends. Items are judged in groups,
@@ -59,11 +59,14 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 import numpy as np
 
 from foundation_lab.measures.backlog import SMALLEST_BACKLOG, ends_high
+from foundation_lab.telemetry.events import fault
 from foundation_lab.telemetry.resource_facts import WAITING
 from foundation_lab.units.instants import reached
 
 if TYPE_CHECKING:
+    from foundation_lab.recording.aggregates.aggregates import Aggregates
     from foundation_lab.recording.aggregates.sketch import Floats
+    from foundation_lab.recording.events import Events
     from foundation_lab.recording.schema import Facts
 
 _TOLERATED_SLOWDOWN: Final = 2
@@ -149,6 +152,29 @@ _QUEUED_AGE: Final = 0.75
 
 Under a steady overload the two are equal. Work that waits for nothing and always takes the same
 time is half as old on average, however much of it rising traffic puts in flight.
+"""
+
+_USUAL_AGE: Final = 3
+"""The mean age of healthy in-flight work, in median durations, with a safety margin.
+
+The true value is 1.4 for exponential durations and 2.2 for lognormal ones with a sigma of 1. Of the
+339 losses in the trial described above, doubling it left 7 more undrained, while halving it
+found 9 more at the cost of 22 more drains.
+"""
+
+_ONE_SLOW_PIECE: Final = 10
+"""The extra age allowed for one slow item, in median durations.
+
+One in a thousand exponential durations is this long. An unnecessary drain is short, because it
+stops as soon as the in-flight work has ended. Without this allowance, the number of drains among
+534 healthy groups rose from 79 to 107, and 11 more losses were found.
+"""
+
+_NEGLIGIBLE_AGE: Final = 0.01
+"""A total in-flight age below this fraction of the run does not in itself trigger a drain.
+
+Without it, most runs whose median duration is that of a cache hit would be drained: 24 of 40 were,
+compared with 6. It cost no verdicts, but doubling it cost one.
 """
 
 
@@ -297,6 +323,15 @@ def estimate(
     return OpenWork(total_age=total_age, doubtful=doubtful, has_backlog=has_backlog)
 
 
+def is_suspect(guess: OpenWork, work: Counted, run: Events | Aggregates) -> bool:
+    """Return whether leaving out a group's in-flight work could change a figure noticeably."""
+    if guess.overdue or guess.doubtful or guess.has_backlog:
+        return True
+    length = run.facts.until - run.facts.since
+    had_fault = fault.Injected.event_name in run.counts
+    return _is_old_in_total(work, length) or (had_fault and _is_old_on_average(work, length))
+
+
 def totals_of(open_starts: Floats, ended: Ended, now: float) -> Counted:
     """Return the totals that aggregates would have kept."""
     starts = np.concatenate([open_starts, ended.times - ended.durations])
@@ -393,6 +428,26 @@ class _Tail(NamedTuple):
         longer = np.searchsorted(-self.longest, -np.minimum(ages, least), side="right")
         shares: Floats = longer / (self.size + 1) * (least / np.maximum(ages, least)) ** index
         return shares
+
+
+def _is_old_in_total(work: Counted, length: float) -> bool:
+    """Return whether the in-flight work is older in total than typical durations can explain.
+
+    The median is used as the reference because an earlier outage does not affect it.
+    """
+    usual = 0.0 if work.quantile is None else work.quantile(0.5)
+    # With a median of 0.5 s, four requests may be 0.5 * (10 + 3 * 4) = 11 s old in total.
+    explained = usual * (_ONE_SLOW_PIECE + _USUAL_AGE * work.open)
+    return (work.total_age or 0) > max(explained, _NEGLIGIBLE_AGE * length)
+
+
+def _is_old_on_average(work: Counted, length: float) -> bool:
+    """Return whether the mean in-flight age exceeds a negligible fraction of the run.
+
+    Typical durations are ignored here. A fault can make most work wait for a timeout, in which case
+    they would explain any age and hide the few items that were lost.
+    """
+    return (work.total_age or 0) > _NEGLIGIBLE_AGE * length * work.open
 
 
 def _has_backlog(work: Counted, doubtful: int, horizon: tuple[float, float], waiting: int) -> bool:

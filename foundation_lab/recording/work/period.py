@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, cast
 
 from msgspec.structs import replace
 
-from foundation_lab.measures.items import ROUNDING, State
+from foundation_lab.measures.items import ROUNDING, UNKNOWN, State
 from foundation_lab.recording import excerpt
 from foundation_lab.recording.followed_work import FollowedWork, packed
 from foundation_lab.recording.schema import WholeRun
@@ -71,7 +71,7 @@ def _estimates(run: Events, interval: Interval) -> Iterator[Estimate]:
         rows = _inside(work_named(run, estimate.kind), interval)
         states = (rows.filter(group=estimate.group) if estimate.group else rows)["state"]
         if len(states):
-            unknown = int(states.is_in([State.OVERDUE, State.DRAINING]).sum())
+            unknown = int(states.is_in(UNKNOWN).sum())
             yield replace(estimate, in_flight=len(states), overdue=unknown)
 
 

@@ -2,13 +2,14 @@
 
 Every run cuts off some healthy work, and following it costs up to three times as much as the run.
 So a stream is a *suspect* only if its unfinished work could change a figure noticeably: if it is
-unusually old, or forms a backlog. `simulation.ending.drain` then continues the simulation.
+unusually old, or forms a backlog. `simulation.ending.drain` then continues the simulation. If it
+cannot, all that work has an unknown outcome; see `estimates`.
 """
 
 from __future__ import annotations
 
 import math
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 import numpy as np
 
@@ -25,29 +26,6 @@ if TYPE_CHECKING:
 
     from foundation_lab.recording.events import Events
     from foundation_lab.recording.work.overdue import Counted, OpenWork
-
-_USUAL_AGE: Final = 3
-"""The mean age of healthy in-flight work, in median durations, with a safety margin.
-
-The true value is 1.4 for exponential durations and 2.2 for lognormal ones with a sigma of 1. Of the
-339 losses in the trial described in `overdue`, doubling it left 7 more undrained, while halving it
-found 9 more at the cost of 22 more drains.
-"""
-
-_ONE_SLOW_PIECE: Final = 10
-"""The extra age allowed for one slow item, in median durations.
-
-One in a thousand exponential durations is this long. An unnecessary drain is short, because it
-stops as soon as the in-flight work has ended. Without this allowance, the number of drains among
-534 healthy groups rose from 79 to 107, and 11 more losses were found.
-"""
-
-_NEGLIGIBLE_AGE: Final = 0.01
-"""A total in-flight age below this fraction of the run does not in itself trigger a drain.
-
-Without it, most runs whose median duration is that of a cache hit would be drained: 24 of 40 were,
-compared with 6. It cost no verdicts, but doubling it cost one.
-"""
 
 
 class Suspect(NamedTuple):
@@ -69,26 +47,16 @@ class Suspect(NamedTuple):
     at_risk_until: float = -math.inf
     is_cold: bool = False
 
-    def estimate(self, reason: str | None = None) -> Estimate:
-        """Return the note that it was not followed, for some `reason`."""
-        unknown = self.totals.open if self.guess.has_backlog else self.guess.overdue
-        return Estimate(self.trail.kind, self.group, self.totals.open, unknown, reason)
+    def estimate(self, reason: str | None) -> Estimate:
+        """Return the note that it was not followed, which makes all its open work unknown."""
+        return Estimate(self.trail.kind, self.group, self.totals.open, self.totals.open, reason)
 
 
 def suspects_in(run: Events | Aggregates) -> list[Suspect]:
     """Return the groups with unusually old work or a backlog, by the heuristic or their totals."""
-    had_fault = fault.Injected.event_name in run.counts
-    length = run.facts.until - run.facts.since
     groups = _of_aggregates(run) if isinstance(run, Aggregates) else _of_recording(run)
-    suspects = [
-        group
-        for group in groups
-        if group.guess.overdue
-        or group.guess.doubtful
-        or group.guess.has_backlog
-        or _is_old_in_total(group.totals, length)
-        or (had_fault and _is_old_on_average(group.totals, length))
-    ]
+    suspects = [group for group in groups if overdue.is_suspect(group.guess, group.totals, run)]
+    had_fault = fault.Injected.event_name in run.counts
     at_risk_until = last_risk(run) if suspects and had_fault else -math.inf
     return [
         suspect._replace(at_risk_until=at_risk_until, is_cold=_is_cold(suspect, run))
@@ -114,26 +82,6 @@ def _is_cold(suspect: Suspect, run: Events | Aggregates) -> bool:
         for each in run.facts.resources
         if each.name == suspect.group and each.at_zero_until is not None
     )
-
-
-def _is_old_in_total(work: Counted, length: float) -> bool:
-    """Return whether the in-flight work is older in total than typical durations can explain.
-
-    The median is used as the reference because an earlier outage does not affect it.
-    """
-    usual = 0.0 if work.quantile is None else work.quantile(0.5)
-    # With a median of 0.5 s, four requests may be 0.5 * (10 + 3 * 4) = 11 s old in total.
-    explained = usual * (_ONE_SLOW_PIECE + _USUAL_AGE * work.open)
-    return (work.total_age or 0) > max(explained, _NEGLIGIBLE_AGE * length)
-
-
-def _is_old_on_average(work: Counted, length: float) -> bool:
-    """Return whether the mean in-flight age exceeds a negligible fraction of the run.
-
-    Typical durations are ignored here. A fault can make most work wait for a timeout, in which case
-    they would explain any age and hide the few items that were lost.
-    """
-    return (work.total_age or 0) > _NEGLIGIBLE_AGE * length * work.open
 
 
 def _of_aggregates(run: Aggregates) -> Iterator[Suspect]:

@@ -440,7 +440,7 @@ def test_a_client_without_ended_work_is_judged_by_that_of_the_others():
 @pytest.mark.parametrize(("clients", "overdue"), [("a", 1), ("ab", 0)])
 def test_each_further_client_with_open_work_raises_the_evidence_needed(clients, overdue):
     run = jobs_of({name: {0: 1, 1000: NEVER} for name in clients}, 1025)
-    assert summarise(run).requests.unknown == overdue
+    assert len(main_work(run).overdue) == overdue
     assert together(main_work(run).open_work.values()).doubtful == len(clients) - overdue
 
 

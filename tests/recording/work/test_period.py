@@ -134,7 +134,7 @@ def test_stuck_work_stays_stuck_however_young_it_is_at_the_end_of_the_period():
         (client,) = (client for client in summary.clients if client.name == "web")
         return client.ok, client.stuck + client.unknown, client.in_flight
 
-    assert [web(15, 19.1), web(19.1, 22), web(997, 1000)] == [(4, 1, 2), (1, 1, 3), (3, 0, 3)]
+    assert [web(15, 19.1), web(19.1, 22), web(997, 1000)] == [(4, 1, 2), (1, 1, 3), (3, 1, 3)]
     (estimate,) = hanging().between(15, 19.1).facts.estimates
     assert (estimate.group, estimate.in_flight, estimate.overdue) == ("web", 1, 1)
 
