@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Final, Literal
 import msgspec
 import polars as pl
 
-from foundation_lab.measures.items import LOST
+from foundation_lab.measures.items import LOST, UNKNOWN
 from foundation_lab.recording.storage.columnwise import conformed
 from foundation_lab.recording.work.journeys import parts
 from foundation_lab.recording.work.journeys.rows import journeys
@@ -44,6 +44,7 @@ class Traced(msgspec.Struct, frozen=True):
             the journey did, and ``none`` if neither did. It is ``handled`` if agents or their
             caller recovered or it was redriven, and ``pending`` if it is merely unfinished.
         count: The number of items.
+        is_unknown: Whether their outcome is unknown. The `effect` is then that of their loss.
     """
 
     kind: str
@@ -51,6 +52,7 @@ class Traced(msgspec.Struct, frozen=True):
     client: str
     effect: Literal["request", "journey", "none", "handled", "pending"]
     count: int
+    is_unknown: bool = False
 
 
 def trace(run: Recording, kinds: Sequence[Kind]) -> Iterator[Traced]:
@@ -90,8 +92,9 @@ def trace(run: Recording, kinds: Sequence[Kind]) -> Iterator[Traced]:
         counts = (
             _unsuccessful(work)
             .join(owners, "origin", "left")
-            .group_by("name", pl.col("client").fill_null(""), effect.alias("effect"))
+            .group_by("name", pl.col("client").fill_null(""), effect.alias("effect"), "is_unknown")
             .len()
+            .select("name", "client", "effect", "len", "is_unknown")
         )
         yield from (Traced(kind.name, *row) for row in sorted(counts.rows()))
 
@@ -105,14 +108,23 @@ def callers_of(run: Recording, service: str) -> tuple[str, ...]:
 
 
 def _unsuccessful(work: Work) -> pl.DataFrame:
-    """Return the items after the warm-up that failed or are unfinished, with `is_stuck`."""
+    """Return the items after the warm-up that failed or are unfinished.
+
+    They are marked as `is_stuck` if they were lost or may be, and then as `is_unknown` if they may.
+    """
     is_counted = pl.col("start") >= (work.recording.facts.warm_up or -math.inf)
     items = _items(work).filter(pl.col("outcome").ne_missing("ok"), is_counted)
     # No event tells of a failure after the end of the run, so it is traced like stuck work.
-    stuck = work.final_states.filter(pl.col("state").is_in(LOST)).select("start", name="group")
-    stuck = stuck.unique().with_columns(is_stuck=True)
+    stuck = (
+        work.final_states.filter(pl.col("state").is_in([*LOST, *UNKNOWN]))
+        .group_by("start", name="group")
+        .agg(is_unknown=pl.col("state").is_in(UNKNOWN).all())
+    )
     items = items.join(stuck, ["name", "start"], "left")
-    return items.with_columns(pl.col("is_stuck").fill_null(value=False))
+    return items.with_columns(
+        is_stuck=pl.col("is_unknown").is_not_null(),
+        is_unknown=pl.col("is_unknown").fill_null(value=False) & pl.col("outcome").is_null(),
+    )
 
 
 def _items(work: Work) -> pl.DataFrame:

@@ -8,6 +8,7 @@ In a sweep, gate or search, a loss is a miss if the limits were meant to catch i
 names no stream, or the stream has only a limit on latency, which it could meet by failing. A fault
 sweep looks for any harm, so it counts every `Gap`, such as a backlog. An attempt that something
 else makes good is never more than a caution. If aggregates leave that open, there is no verdict.
+Nor is there one if the stream would have lost too much, should its work of unknown outcome be lost.
 """
 
 from __future__ import annotations
@@ -58,8 +59,8 @@ class Gap(Note):
     """A caution on lost or unfinished work, with a `limit` that would have noticed it.
 
     It `is_miss` if the user's limits were meant to catch it. It `may_be_chance` if further seeds
-    could still bring the loss within that limit. It `is_undecided` if only events could show
-    whether anything was lost.
+    could still bring the loss within that limit. It `is_undecided` if the runs do not show
+    whether too much was lost.
     """
 
     __slots__ = ("is_miss", "is_undecided", "limit", "may_be_chance")
@@ -92,7 +93,7 @@ def uncovered_losses(runs: Collection[Outcome], limits: Sequence[Limit]) -> list
     for check in _checks(runs, _journeys_of, cover):
         own = check.problem()
         parts = (of_parts[part] for part in of_parts if part.may_belong_to(check.stream.client))
-        if not any(problem and _is_miss(problem) >= _is_miss(own) for problem in parts):
+        if not any(problem and _gravity(problem) >= _gravity(own) for problem in parts):
             of_journeys.append(own)
     return [*filter(None, [*of_parts.values(), *of_journeys]), *_background_backlogs(runs, cover)]
 
@@ -321,8 +322,9 @@ class _StreamCheck:
 
     def problem(self) -> str | None:
         """Return a caution on the most serious problem."""
-        checks = self._stall, self._failures, self._hung_callers, self._backlog, self._freeze
-        return max(filter(None, (check() for check in checks)), key=_is_miss, default=None)
+        of_losses = self._stall, self._failures, self._possible_failures, self._hung_callers
+        checks = *of_losses, self._backlog, self._freeze
+        return max(filter(None, (check() for check in checks)), key=_gravity, default=None)
 
     def _should_be_caught(self, most_lost: int) -> bool:
         """Return whether the limits are about this stream, given its largest loss in any run."""
@@ -355,15 +357,24 @@ class _StreamCheck:
         )
         # Work inside other work stalls only if that does, which is judged itself.
         is_final = any(self._is_final(run) for run, _ in self._runs)
-        most_lost = max(_lost(work) + work.unknown for _, work in self._runs)
+        most_lost = max(_lost(work, at_worst=True) for _, work in self._runs)
         if is_allowed or not (is_final and self._should_be_caught(most_lost)):
             return self._on_losses(self._note(statement, "success"))
+        # If nothing has ended yet, a stall cannot be told from long jobs.
+        stalled = (work for _, work in self._runs if work.standstill is not None)
+        is_unknown = all(work.unknown == work.count for work in stalled)
+        if is_unknown and (possible := self._possible_failures()):
+            return possible
         return self._on_losses(Note(_capitalised(statement), self._remedy()), is_miss=True)
 
-    def _failures(self) -> str | None:
-        # An objective with a period says that failures outside that period are expected.
+    @property
+    def _may_fail(self) -> bool:
+        """Whether a limit counts its failures, or an objective with a period expects some."""
         bounds = [*self._own, *(each for each in self._of_totals if each.has_period)]
-        if any(each.covers_failures for each in bounds):
+        return any(each.covers_failures for each in bounds)
+
+    def _failures(self) -> str | None:
+        if self._may_fail:
             return None
         counts = [self._uncovered(run, work) for run, work in self._runs]
         if not self._is_too_much(counts):
@@ -391,12 +402,36 @@ class _StreamCheck:
         gap.may_be_chance = not self._is_too_much(final, clearly=True)
         return gap
 
+    def _possible_failures(self) -> Gap | None:
+        """Return a gap without a verdict if the work of unknown outcome could be too great a loss.
+
+        With a limit of 1 %, 100 requests of which 30 are unknown have lost 0 to 30 %.
+        """
+        unknown = sum(work.unknown for _, work in self._runs)
+        if self._may_fail or not unknown:
+            return None
+        most = [self._lost_for_good(run, work, at_worst=True) for run, work in self._runs]
+        if not (self._is_too_much(most) and self._should_be_caught(max(most))):
+            return None
+        total = sum(work.count for _, work in self._runs)
+        statement = (
+            f"{unknown:,} of {total:,} {self.stream.subject} had not ended and may be lost "
+            f"({share_text(unknown / total)}){self._summed}"
+        )
+        remedy = f"use a longer run to find out. Or, {self._remedy()}"
+        if reason := next((each.reason for run, _ in self._runs for each in run.estimates), None):
+            remedy = f"the run was not drained to find out: {reason}. Or, {self._remedy()}"
+        gap = self._on_losses(Note(statement, remedy), is_miss=True)
+        gap.is_undecided = True
+        gap.may_be_chance = not self._is_too_much(most, clearly=True)
+        return gap
+
     def _remedy(self) -> str:
         """Return how to allow the loss. A stream that has stalled meets no whole-run limit."""
         if any(work.standstill is not None for _, work in self._runs):
             metric = code(names.join(self.stream.name, "success"))
             return f"if that is intended, give {metric} an objective that ends before the stall."
-        worst = max((_lost(one) + one.unknown) / one.count for _, one in self._runs if one.count)
+        worst = max(_lost(one, at_worst=True) / one.count for _, one in self._runs if one.count)
         limit = {names.join(self.stream.name, "error_rate"): f"{math.ceil(100 * worst)}%"}
         return f"if that is intended, allow it with {code(f'at_most={limit}')}."
 
@@ -412,26 +447,28 @@ class _StreamCheck:
         worst = max(pooled, *in_one_run)
         return not is_within(worst, None, self._cover.tolerance_for(self._totals))
 
-    def _lost_for_good(self, run: Outcome, work: Client) -> int:
+    def _lost_for_good(self, run: Outcome, work: Client, *, at_worst: bool = False) -> int:
         """Return the `_uncovered` work, without the attempts that a request's outcome stands for.
 
         If the request succeeded, they did no harm. If it failed, its client has counted that.
         """
         if not self._is_final(run):
             return 0
+        uncovered = self._uncovered(run, work, at_worst=at_worst)
         if self.stream.kind == MESSAGES.name and not run.traced:
             # Without events, any refusal may have been retried, and any dead letter sent back.
             retried = (run.events.get(one.event_name, 0) for one in (queue.Refused, queue.Redriven))
-            return max(self._uncovered(run, work) - sum(retried), 0)
+            return max(uncovered - sum(retried), 0)
         attempts = (
             each.count
             for each in self._traced(run)
+            if at_worst or not each.is_unknown
             if each.effect != "pending" and not self._is_covered(run, each)
             if each.group == _ELECTION
             or each.effect == "request"
             or (each.effect == "none" and each.client)
         )
-        return max(self._uncovered(run, work) - sum(attempts), 0)
+        return max(uncovered - sum(attempts), 0)
 
     def _is_final(self, run: Outcome) -> bool:
         """Return whether its failures can be told from attempts that something else makes good."""
@@ -442,18 +479,22 @@ class _StreamCheck:
             return any(each.kind == kind and each.group != _ELECTION for each in run.traced)
         return kind in {REQUESTS.name, MESSAGES.name, JOURNEYS.name, *run.outermost}
 
-    def _uncovered(self, run: Outcome, work: Client) -> int:
-        """Return the lost work that was neither handled nor counted by another limit."""
+    def _uncovered(self, run: Outcome, work: Client, *, at_worst: bool = False) -> int:
+        """Return the lost work that was neither handled nor counted by another limit.
+
+        `at_worst`, the work of unknown outcome is lost too.
+        """
         is_of_elections = self.stream.kind == SESSIONS.name and set(run.protocols) == {_ELECTION}
         if is_of_elections and self._cover.on(LEADERLESS.name):  # which counts what they achieve
             return 0
+        lost = _lost(work, at_worst=at_worst)
         if traced := self._traced(run):
-            return _lost(work) - sum(each.count for each in traced if self._is_covered(run, each))
+            counted = (each for each in traced if at_worst or not each.is_unknown)
+            return lost - sum(each.count for each in counted if self._is_covered(run, each))
         # Without a trace, give the benefit of the doubt. But if 30 jobs failed and only 2 journeys
         # did, then a limit on journeys has not accounted for them.
-        lost = _lost(work)
         in_journeys = (
-            _lost(journeys)
+            _lost(journeys, at_worst=at_worst)
             for journeys, bounds in self._journeys(run)
             if any(each.covers_failures for each in bounds)
         )
@@ -591,6 +632,11 @@ def _is_miss(problem: str | None) -> TypeGuard[Gap]:
     return isinstance(problem, Gap) and problem.is_miss
 
 
+def _gravity(problem: str | None) -> tuple[bool, bool]:
+    """Return a key by which a certain miss comes last, after an undecided one."""
+    return _is_miss(problem), _is_miss(problem) and not problem.is_undecided
+
+
 def _background_backlogs(runs: Collection[Outcome], cover: _Cover) -> Iterator[str]:
     """Yield a caution on each service with a backlog of calls that nobody waits for."""
     left: dict[str, list[float]] = defaultdict(list)
@@ -633,6 +679,7 @@ def _least_share(lost: int, total: int) -> float:
     return float(betaincinv(lost, total - lost + 1, (1 - _CLEARLY) / 2)) if lost else 0.0
 
 
-def _lost(work: Client) -> int:
-    """Return the failed and stuck work. Work without outcomes can only be stuck."""
-    return work.stuck if work.failed is None else work.failed
+def _lost(work: Client, *, at_worst: bool = False) -> int:
+    """Return the failed and stuck work, and `at_worst` also that of unknown outcome."""
+    known = work.stuck if work.failed is None else work.failed  # it may have no outcomes
+    return known + work.unknown if at_worst else known

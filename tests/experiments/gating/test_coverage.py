@@ -526,7 +526,7 @@ def test_fault_sweep_and_gate_both_tolerate_attempts_that_are_retried():
     assert lab.fault_sweep(model, faults=[outage], **options)
 
 
-def test_backlog_of_unknown_outcome_warns():
+def test_backlog_of_unknown_outcome_gives_no_verdict():
     def model(seed):
         sim = Simulation(seed)
         registry = AgentRegistry(sim, network=Network(sim, latency=0.02))
@@ -540,8 +540,8 @@ def test_backlog_of_unknown_outcome_warns():
         Workload(sim, "web", constant_rate(3), submit)
         return sim
 
-    verdicts, metrics = gate(model, USUAL)
-    assert (bool(verdicts), metrics) == (True, ["agent_messages.p99"])
+    verdicts, _ = gate(model, USUAL)
+    assert (bool(verdicts), verdicts.objectives[-1].verdict) == (False, "no verdict")
 
 
 def test_terms_of_an_election_are_not_lost_work():
