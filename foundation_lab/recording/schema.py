@@ -163,6 +163,9 @@ class Defect(msgspec.Struct, frozen=True):
 COUNTEREXAMPLE: Final = " Counterexample: "
 """What separates a violation from its events in `Defect.text`."""
 
+UNAWAITED_TASK: Final = "unawaited_task"
+"""The kind of caution on a failed task that the model might have awaited after the run."""
+
 
 class Caution(msgspec.Struct, frozen=True):
     """A sign that a run is not what its author meant. Unlike a defect, it fails nothing.
@@ -185,7 +188,7 @@ class Caution(msgspec.Struct, frozen=True):
     @property
     def _is_about_coverage(self) -> bool:
         """Whether a part of the model went untested, though the metrics are correct."""
-        return self.is_about_a_fault or self.kind == "keyless_cache"
+        return self.is_about_a_fault or self.kind in {"keyless_cache", UNAWAITED_TASK}
 
     @property
     def _is_about_a_wait(self) -> bool:

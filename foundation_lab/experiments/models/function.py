@@ -741,11 +741,12 @@ def _drained(result: Any, sim: Simulation | None, rerun: Rerun) -> Any:
     if not (isinstance(result, WithDefects) and sim._ending.has_unawaited_tasks):
         return result
     known = set(sim._ending.defects)
-    drained(sim, _kept_by(sim), rerun.drain)
+    facts = drained(sim, _kept_by(sim), rerun.drain).facts
     withdrawn = known - set(sim._ending.defects)
     defects = tuple(defect for defect in result.defects if defect not in withdrawn)
-    has_findings = defects or result.cautions or result.rules
-    return result._replace(defects=defects) if has_findings else result.result
+    cautions = tuple(dict.fromkeys([*result.cautions, *facts.cautions]))
+    has_findings = defects or cautions or result.rules
+    return result._replace(defects=defects, cautions=cautions) if has_findings else result.result
 
 
 def _kept_by(sim: Simulation) -> Recording | Aggregates:

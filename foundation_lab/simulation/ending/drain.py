@@ -23,10 +23,12 @@ from foundation_lab.errors import ignoring_warnings
 from foundation_lab.output.reservation import at_first_interrupt, whole_or_interrupted
 from foundation_lab.recording.aggregates.aggregates import Aggregates
 from foundation_lab.recording.aggregates.followed import condensed
+from foundation_lab.recording.work.estimates import NEEDS_FUNCTION
 from foundation_lab.recording.work.follower import Follower
 from foundation_lab.recording.work.from_aggregates import MESSAGES, REQUESTS
 from foundation_lab.recording.work.sequels import Sequels
 from foundation_lab.recording.work.suspects import bystanders_in, suspects_in
+from foundation_lab.simulation.ending.model_call import current_call
 from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.telemetry.application.ownership import Scope
 from foundation_lab.telemetry.events import fault
@@ -78,12 +80,14 @@ class DrainResult(NamedTuple):
         estimates: The suspects that could not be followed to the end.
         awaited: The indices of the defects whose failed tasks were awaited after all.
         failure: A clause that explains why the run could not be drained.
+        tasks_cut_short: A clause that explains why other failed tasks were not waited for.
     """
 
     followed: tuple[FollowedWork, ...] = ()
     estimates: tuple[Estimate, ...] = ()
     awaited: tuple[int, ...] = ()
     failure: str | None = None
+    tasks_cut_short: str | None = None
 
 
 def drained(
@@ -113,6 +117,12 @@ def drained(
         result = elsewhere(run) if elsewhere else drain(sim, run, suspects)
     guesses = tuple(suspect.estimate(result.failure) for suspect in suspects if result.failure)
     withdrawn = ending.withdraw(result.awaited)
+    reason = result.failure or result.tasks_cut_short
+    # If a model function finishes its own simulation, its caller may still drain that.
+    if reason and not (reason == NEEDS_FUNCTION and current_call()):
+        excused = ending.excuse_tasks(reason)
+        withdrawn.update(excused)
+        facts = facts._with_cautions(*excused.values())
     run = copy(run)  # the model function may still refer to the original
     run.facts = msgspec.structs.replace(
         facts,
@@ -182,7 +192,10 @@ class _DrainPhase:
 
     def result(self, reason: str) -> DrainResult:
         """Return the result. `reason` explains the work that was not followed to the end."""
-        now = min(float(self._sim.now), self._deadline)
+        sim, now = self._sim, min(float(self._sim.now), self._deadline)
+        if self._is_following and not sim.stopped:  # an exception has ended it
+            for follower in self._followers.values():
+                follower.forget_failures_at(now)
         is_any_draining = any(follower.is_draining(now) for follower in self._suspects)
         has_slow_queue = any(
             follower.suspect.trail is MESSAGES and not follower.was_false_alarm()
@@ -202,7 +215,11 @@ class _DrainPhase:
         if has_slow_queue:
             results = (follower.result_of_bystander(now) for follower in self._bystanders)
             followed += (each for each in results if each.journeys)
-        return DrainResult(tuple(followed), tuple(estimates), self._sim._ending.awaited_tasks())
+        # With the workloads stopped, a task that is not awaited within the limits never will be.
+        is_late = sim.now - self._end > _LONGEST_DRAIN * self._length
+        has_waited = not self._is_following and (is_late or self._steps() > self._last_step)
+        found = DrainResult(tuple(followed), tuple(estimates), sim._ending.awaited_tasks())
+        return found if has_waited else found._replace(tasks_cut_short=reason)
 
     def _steps(self) -> int:
         """Return a measure of the effort so far: timers set plus events emitted."""

@@ -7,6 +7,7 @@ None of this emits an event, so it does not change the digest of the run.
 
 from __future__ import annotations
 
+import math
 from collections import defaultdict
 from contextlib import nullcontext
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol
@@ -23,13 +24,16 @@ if TYPE_CHECKING:
     from contextlib import AbstractContextManager
 
     from foundation_lab.recording.followed_work import Estimate
-    from foundation_lab.recording.schema import Defect
+    from foundation_lab.recording.schema import Caution, Defect
     from foundation_lab.simulation.ending.model_call import Purpose
     from foundation_lab.simulation.ending.unstarted_calls import CallWatch
     from foundation_lab.simulation.engine import Simulation
 
 _MOST_DEFECTS_PER_KIND: Final = 10
 """Further defects are dropped, because one mistake can break each of a thousand components."""
+
+_DIED: Final = "died of a bug"
+_FAILED: Final = "had not been awaited by the end of the run, after it failed"
 
 
 class Breach(NamedTuple):
@@ -83,6 +87,8 @@ class Ending:
         self.foreign_use = ForeignUse(sim)
         self._sim = sim
         self._dead: dict[Defect, list[Any]] = {}
+        self._silenced: dict[Any, Exception] = {}  # the failed tasks that only `_bugs` has seen
+        self._was_over = False  # nothing was scheduled at the end, so no task can be awaited
         self._calls: CallWatch | None = None if call is None else call.calls
         self._has_searched_code = False
         self._advised: set[type[Warning]] = set()
@@ -100,17 +106,37 @@ class Ending:
     @property
     def has_unawaited_tasks(self) -> bool:
         """Whether any defect is due solely to failed tasks, which the model may still await."""
-        return any(map(_is_any_unawaited, self._dead.values()))
+        return any(map(self._is_any_unawaited, self._dead.values()))
 
     def awaited_tasks(self) -> tuple[int, ...]:
         """Return the positions of the `defects` whose tasks have been awaited since `conclude`."""
-        awaited = (defect for defect, tasks in self._dead.items() if not _is_any_unawaited(tasks))
+        dead = self._dead.items()
+        awaited = (defect for defect, tasks in dead if not self._is_any_unawaited(tasks))
         return tuple(map(self.defects.index, awaited))
+
+    def excuse_tasks(self, reason: str) -> dict[Defect, Caution]:
+        """Withdraw the defects of tasks that may yet be awaited, and return a caution for each.
+
+        `reason` says why the simulation could not be continued to find out.
+        """
+        from foundation_lab.recording.schema import UNAWAITED_TASK, Caution
+
+        if self._was_over:
+            return {}
+        advice = f"the run was not drained to see whether it is awaited later: {reason}"
+        cautions = {
+            defect: Caution(UNAWAITED_TASK, defect.text.replace(_DIED, _FAILED, 1)[:-1], advice)
+            for defect in self.defects
+            if defect in self._dead
+        }
+        self.withdraw([self.defects.index(defect) for defect in cautions])
+        return cautions
 
     def withdraw(self, positions: Sequence[int]) -> set[Defect]:
         """Remove the `defects` at the given positions, and return them."""
         withdrawn = {defect for at, defect in enumerate(self.defects) if at in positions}
         self.defects = tuple(defect for defect in self.defects if defect not in withdrawn)
+        self._dead = {each: self._dead[each] for each in self._dead if each not in withdrawn}
         if (call := current_call()) is not None:
             call.defects = [defect for defect in call.defects if defect not in withdrawn]
         return withdrawn
@@ -178,10 +204,10 @@ class Ending:
             (context.get("task") or context.get("future"), context.get("exception"))
             for context in loop.unhandled
         ]
-        unawaited = [(task, task._exception) for task in loop._unseen()]
+        unawaited = self._silenced | {task: task._exception for task in loop._unseen()}
         defects: dict[str, Defect] = {}
         tasks_at: dict[str, list[Any]] = defaultdict(list)
-        for task, error in [*reported, *unawaited]:
+        for task, error in [*reported, *unawaited.items()]:
             bug = _bug_in(error, self._sim.endings)
             if bug is None:
                 continue
@@ -189,19 +215,26 @@ class Ending:
             tasks_at[where].append(task)
             if is_task and call is None:
                 task.exception()  # otherwise asyncio reports it again, at some later time
+                if task in unawaited:
+                    self._silenced[task] = error
             elif is_task and call is not None:  # the drain must see who retrieves the exception
                 call.dead_tasks.append(task)
             if where not in defects and len(defects) < _MOST_DEFECTS_PER_KIND:
                 who = f"The task {task.get_name()!r}" if is_task else "A callback"
-                sentence = f"{who} died of a bug{where}: {_error_text(bug)}"
+                sentence = f"{who} {_DIED}{where}: {_error_text(bug)}"
                 rule = f"{type(bug).__name__}{where}"
                 (defects[where],) = as_defects("bug", [Breach(sentence, rule)])
         self._dead = {
             defect: tasks_at[where]
             for where, defect in defects.items()
-            if all(map(_is_unawaited, tasks_at[where]))
+            if all(task in unawaited for task in tasks_at[where])
         }
+        self._was_over = self._sim.peek() == math.inf
         return list(defects.values())
+
+    def _is_any_unawaited(self, tasks: Iterable[Any]) -> bool:
+        """Return whether the model has yet to retrieve the exception of one of some tasks."""
+        return any(task._log_traceback or task in self._silenced for task in tasks)
 
     def _violated_rules(self) -> Iterator[str | Breach]:
         while self.monitors:
@@ -260,15 +293,6 @@ def _as_line(text: str) -> str:
     from foundation_lab.recording.texts.secrets import without_secrets
 
     return without_secrets(" ".join(text.encode(errors="replace").decode().split()))
-
-
-def _is_unawaited(task: object) -> bool:
-    """Return whether a task has failed, and its exception was never retrieved or reported."""
-    return getattr(task, "_log_traceback", False)
-
-
-def _is_any_unawaited(tasks: Iterable[object]) -> bool:
-    return any(map(_is_unawaited, tasks))
 
 
 def _bug_in(error: Any, failures: tuple[type[Exception], ...]) -> Exception | None:

@@ -380,7 +380,7 @@ def ran(seed=1):
 
 
 WAYS = {
-    "simulation": lambda: lab.run(shop(all_three), until=END),
+    "function": lambda: lab.run(partial(shop, all_three), until=END),
     "aggregates": lambda: lab.aggregate(lambda: shop(all_three, keep="aggregates"), until=END),
     "aggregates of events": lambda: lab.aggregate(lambda: shop(all_three), until=END),
     "own run": lambda: lab.run(ran),
