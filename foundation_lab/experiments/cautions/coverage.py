@@ -418,9 +418,11 @@ class _StreamCheck:
             f"{unknown:,} of {total:,} {self.stream.subject} had not ended and may be lost "
             f"({share_text(unknown / total)}){self._summed}"
         )
-        remedy = f"use a longer run to find out. Or, {self._remedy()}"
-        if reason := next((each.reason for run, _ in self._runs for each in run.estimates), None):
-            remedy = f"the run was not drained to find out: {reason}. Or, {self._remedy()}"
+        remedy = "use a longer run"
+        if estimates := [each for run, _ in self._runs for each in run.estimates]:
+            nearest = max(estimates, key=lambda each: each.kind == self.stream.kind)
+            remedy = f"the run was not drained: {nearest.reason}"
+        remedy += f". Or, {self._remedy()}"
         gap = self._on_losses(Note(statement, remedy), is_miss=True)
         gap.is_undecided = True
         gap.may_be_chance = not self._is_too_much(most, clearly=True)

@@ -90,6 +90,7 @@ def on_doubtful_metrics(runs: Iterable[Outcome]) -> dict[str, Note]:
 
 def on_open_work(settings: Settings) -> Iterator[str]:
     """Yield a sentence on each client, consumer and kind of work that left much open."""
+    is_drained = not any(run.estimates for runs in settings.values() for run in runs)
     for subject, by_setting in by_work(settings).items():
         has_overdue = any(run.stuck for runs in by_setting.values() for run in runs)
         shares = _shares(by_setting, _left_open, is_grave=lambda run: run.stuck > 0)
@@ -112,7 +113,7 @@ def on_open_work(settings: Settings) -> Iterator[str]:
             yield Note(
                 f"{listed(shares, settings)} of the {subject} {TOO_LONG}, so some metrics have "
                 "only bounds",
-                "use a longer run.",
+                "use a longer run." if is_drained else "",  # else `on_estimates` has the remedy
             )
 
 

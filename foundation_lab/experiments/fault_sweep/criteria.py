@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Final, TypeAlias
 
 import msgspec
 
+from foundation_lab.analytics.objectives.judge import TOO_LONG
 from foundation_lab.errors import UnknownName
 from foundation_lab.experiments.cautions.coverage import (
     Gap,
@@ -28,12 +29,13 @@ from foundation_lab.experiments.outcome import LATENCY
 from foundation_lab.prose import Note, code
 from foundation_lab.recording.objectives import names
 from foundation_lab.recording.objectives.declaring import Objective
+from foundation_lab.recording.schema import UNAWAITED_TASK
 from foundation_lab.recording.work.kinds import AGENT_MESSAGES, MESSAGES, SESSIONS
 from foundation_lab.telemetry.events import agent, fault, service, supervisor, workload
 from foundation_lab.units.formatting import share_text
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator, Sequence
+    from collections.abc import Iterable, Iterator, Mapping, Sequence
 
     from foundation_lab.analytics.objectives.verdicts import Verdict
     from foundation_lab.experiments.outcome import Outcome
@@ -115,13 +117,15 @@ class Criteria:
         general = tuple(each for each in own if (each.start, each.until) == (None, None))
         cautions = uncovered_losses([msgspec.structs.replace(run, verdicts=general)], self.limits)
         gaps = [one for one in cautions if isinstance(one, Gap)]
-        doubts = [*(one for one in cautions if one not in gaps), *on_estimates({"": [run]})]
+        doubts: list[str] = [each.note for each in run.cautions if each.kind == UNAWAITED_TASK]
+        doubts += [*on_estimates({"": [run]}), *(one for one in cautions if one not in gaps)]
         known = {gap.limit.metric for gap in gaps}
         of_whole_run = [*self.limits, *(one for each in general for one in limits_in(each))]
         met = [limit for limit in of_whole_run if limit not in missed]
         gaps += [gap for gap in _hidden_waits(run, met) if gap.limit.metric not in known]
         gaps = [gap for gap in gaps if gap.limit.metric not in self.ignored]
         missed |= {gap.limit: gap.statement for gap in gaps}
+        undecided = _undecided(run, missed, gaps)
 
         by_period = _values_by_period(run)
         if usual is not None:
@@ -130,8 +134,9 @@ class Criteria:
             by_period = {name: by_period[name] for name in by_period if None not in before[name]}
         return Trial(
             run.digest,
-            missed=missed,
-            gaps=tuple(gaps),
+            missed={limit: text for limit, text in missed.items() if limit not in undecided},
+            undecided=tuple(undecided),
+            gaps=tuple(gap for gap in gaps if gap.limit not in undecided),
             doubts=tuple(doubts),
             by_period=by_period,
             met_no_work=usual is not None and _has_same_work(run, usual),
@@ -159,6 +164,14 @@ class Criteria:
             met, _, undecided = limit.judge(metric, run)
             return None if met else undecided or metric.text(metric.figure(run))
         return "no value"
+
+
+def _undecided(run: Outcome, unmet: Mapping[Limit, str], gaps: Sequence[Gap]) -> list[Limit]:
+    """Return the limits that are unmet only because the run's open work was not followed."""
+    if not run.estimates:
+        return []
+    of_gaps = {gap.limit for gap in gaps if gap.is_undecided}
+    return [limit for limit, text in unmet.items() if text.endswith(TOO_LONG) or limit in of_gaps]
 
 
 def _hidden_waits(run: Outcome, limits: Sequence[Limit]) -> Iterator[Gap]:

@@ -10,12 +10,26 @@ import polars as pl
 
 from foundation_lab.charts.drawing.canvas import empty_chart
 from foundation_lab.charts.drawing.timeline import Timeline
-from foundation_lab.charts.palette import GREEN, ORANGE, PURPLE, RED, SERIES_COLOURS, translucent
+from foundation_lab.charts.palette import (
+    GREEN,
+    GREY,
+    ORANGE,
+    PURPLE,
+    RED,
+    SERIES_COLOURS,
+    translucent,
+)
 from foundation_lab.charts.shapes.heat_map import Cell, heat_table
 from foundation_lab.charts.shapes.lanes import lanes
 from foundation_lab.experiments.fault_sweep import wording
 from foundation_lab.experiments.fault_sweep.cells import own_length, place_of
-from foundation_lab.experiments.fault_sweep.search import DEFECT, DOWN, TOLERATED, VERDICTS
+from foundation_lab.experiments.fault_sweep.search import (
+    DEFECT,
+    DOWN,
+    TOLERATED,
+    UNDECIDED,
+    VERDICTS,
+)
 from foundation_lab.prose import plain
 from foundation_lab.units.clock import Clock
 
@@ -35,6 +49,7 @@ _SPANS: Final = {"name": pl.String, "state": pl.String, "start": pl.Float64, "du
 
 _COLOURS: Final = (
     translucent(GREEN, 0.2),
+    translucent(GREY, 0.3),
     translucent(ORANGE, 0.35),
     translucent(RED, 0.65),
     translucent(PURPLE, 0.6),
@@ -95,8 +110,8 @@ def _column(finding: Finding, found: FaultSweep) -> str:
 
 
 def _label(finding: Finding) -> str:
-    if finding.verdict == TOLERATED:
-        return TOLERATED
+    if finding.verdict in {TOLERATED, UNDECIDED}:
+        return finding.verdict
     first = f"missed: {wording.length_text(finding.breaks_at)}"
     worst = {DOWN: "stays down", DEFECT: DEFECT}.get(finding.verdict)
     if worst is None:

@@ -44,10 +44,11 @@ if TYPE_CHECKING:
     from foundation_lab.faults import Fault
 
 TOLERATED: Final = "tolerated"
+UNDECIDED: Final = "no verdict"
 MISSED: Final = "limit missed"
 DOWN: Final = "not recovered"
 DEFECT: Final = "defect"
-VERDICTS: Final = (TOLERATED, MISSED, DOWN, DEFECT)
+VERDICTS: Final = (TOLERATED, UNDECIDED, MISSED, DOWN, DEFECT)
 """From the best to the worst. A fault gets the worst verdict that any duration has."""
 
 
@@ -125,7 +126,11 @@ class Search:
         durations = self._cell.durations
         broken = yield from self._breaks(durations[-1], self._seeds)
         if not broken:
-            return self._finding(TOLERATED, durations[-1], {})
+            trials = yield from self._run(durations[-1], self._seeds)
+            unknown: _Failed = {
+                seed: one.undecided for seed, one in trials.items() if one.undecided
+            }
+            return self._finding(UNDECIDED if unknown else TOLERATED, durations[-1], unknown)
         breaks_at = yield from self._bisect(self._breaks, durations)
         # The worse verdicts imply a broken run, so only 5, 10 and 20 s remain. A defect outranks a
         # permanent failure, which makes the longer runs unnecessary once one is known.
@@ -247,8 +252,9 @@ class Search:
         return found
 
     def _doubts_on(self, verdict: str, at: float, failed: _Failed) -> Iterator[str]:
-        if verdict == TOLERATED:
-            yield from (doubt for trial in self._trials.values() for doubt in trial.doubts)
+        for (duration, _, _), trial in self._trials.items():
+            if verdict == TOLERATED or (trial.undecided and duration <= at):
+                yield from trial.doubts
         if verdict == MISSED and self._is_unconfirmed:
             yield _UNCONFIRMED
         longer = ((self._trials[at, seed, True], one) for seed in failed for one in failed[seed])

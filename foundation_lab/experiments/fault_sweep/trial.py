@@ -25,6 +25,7 @@ class Trial:
         defect: The violated invariant or the exception, if there was one.
         is_violation: Whether the defect is a violated invariant, and not a bug.
         missed: The limits, objectives and `gaps` that it missed, each with the observed value.
+        undecided: The limits that it may have missed, which only a drain could have shown.
         gaps: A gate's cautions on work that was lost where no limit covers it.
         doubts: Other cautions, which decide no verdict.
         by_period: The value of each metric for the work that started in each period.
@@ -35,6 +36,7 @@ class Trial:
     defect: str | None = None
     is_violation: bool = False
     missed: dict[Limit, str] = field(default_factory=dict)
+    undecided: tuple[Limit, ...] = ()
     gaps: tuple[Gap, ...] = ()
     doubts: tuple[str, ...] = ()
     by_period: dict[str, list[float | None]] = field(default_factory=dict)
@@ -61,7 +63,7 @@ class Trial:
         """Return whether a limit is missed in the last period, or else in the whole run."""
         if self.has_periods(limit):
             return self.misses_by_period(limit)[-1]
-        return limit in self.missed
+        return limit in self.missed or limit in self.undecided
 
     def keeps_improving(self, limit: Limit) -> bool:
         """Return whether a metric comes closer to its limit with every period."""

@@ -9,7 +9,14 @@ from typing import TYPE_CHECKING, Final
 from foundation_lab.documents.card import Card
 from foundation_lab.documents.cells import OutOf, Phrase, Strong, Worded
 from foundation_lab.documents.table import Column, Table
-from foundation_lab.experiments.fault_sweep.search import DEFECT, DOWN, MISSED, TOLERATED, VERDICTS
+from foundation_lab.experiments.fault_sweep.search import (
+    DEFECT,
+    DOWN,
+    MISSED,
+    TOLERATED,
+    UNDECIDED,
+    VERDICTS,
+)
 from foundation_lab.faults.as_code import arguments_of
 from foundation_lab.faults.fault import SCHEDULE
 from foundation_lab.prose import Note, code, plain, sentence, statement_of
@@ -137,6 +144,7 @@ def _effect(first: Finding, found: FaultSweep) -> str:
         else "exposes a bug in the model",
         DOWN: f"leaves the system not recovered by {duration_text(found._call.timing.doubled)}",
         MISSED: missed,
+        UNDECIDED: f"leaves the limit on {metrics} without a verdict",
     }[first.verdict]
     length = f" lasting {duration_text(first.duration)}" if first.duration else ""
     return f"{_name(first.cell)}{length} {effect}"
@@ -174,7 +182,9 @@ def _verdict_cell(finding: Finding) -> Worded:
     words = finding.verdict
     if finding.verdict == DEFECT and finding.defect_at != finding.breaks_at:
         words += f" at {length_text(finding.defect_at)}"
-    return Worded(finding.verdict, words if finding.verdict == MISSED else Strong(words))
+    return Worded(
+        finding.verdict, words if finding.verdict in {MISSED, UNDECIDED} else Strong(words)
+    )
 
 
 def _missed_cell(finding: Finding) -> Worded:
@@ -192,7 +202,7 @@ def _on_interruption(found: FaultSweep) -> Iterator[str]:
 
 def _doubts(findings: Sequence[Finding]) -> Iterator[str]:
     """Yield the first reason why a verdict may be misleading, for each verdict that has one."""
-    for verdict in (DOWN, MISSED, TOLERATED):
+    for verdict in (DOWN, MISSED, UNDECIDED, TOLERATED):
         if doubted := [each for each in findings if each.verdict == verdict and each.doubts]:
             reason = doubted[0].doubts[0]
             which = " (with the first)" if doubted[1:] else ""

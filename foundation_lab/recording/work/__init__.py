@@ -25,5 +25,5 @@ These classify the work that is still in flight at the end of a run:
 - `follower`: what became of it in the drain phase.
 - `sequels`: the messages that it went on to publish.
 - `final_states`: applies that result to rows.
-- `estimates`: the caution if it could not be followed.
+- `estimates`: the streams that could not be followed, and the caution on them.
 """

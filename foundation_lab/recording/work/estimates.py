@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 NEEDS_FUNCTION: Final = "that needs the model function, as in `lab.run(model, until=...)`"
 """Why a simulation that the user holds is not drained."""
 
-_IS_DELAYED: Final = "that is not possible for a queue with delayed messages"
+_IS_DELAYED: Final = "queues with delays never are; to follow one, publish without `delay=`"
 
 
 def estimates_in(run: Events | Aggregates) -> tuple[Estimate, ...]:
@@ -78,9 +78,10 @@ def remedy_for(estimates: Sequence[Estimate]) -> str:
 
 
 def _guessed(run: Events | Aggregates) -> Iterator[Estimate]:
+    reason = NEEDS_FUNCTION if run.facts.status == "complete" else "it did not reach its end"
     for suspect in suspects_in(run):
         if run.facts.is_simulated and not has_own_clock(run):
-            yield suspect.estimate(NEEDS_FUNCTION)
+            yield suspect.estimate(reason)
         elif suspect.guess.has_backlog:  # applications and plain SimPy models are never drained
             yield suspect.estimate(None)
         elif suspect.guess.overdue:

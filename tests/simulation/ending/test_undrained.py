@@ -10,6 +10,9 @@ from foundation_lab.errors import ModelDefect
 from foundation_lab.experiments.gating.gate import IncompleteGate
 from foundation_lab.recording.aggregates.aggregates import Aggregates
 from foundation_lab.reporting import summarise, summarise_aggregates
+from tests.testing.inner import run_pytest
+
+pytest_plugins = ["pytester"]
 
 END = 60
 
@@ -172,7 +175,7 @@ def mail(seed=1, keep="events", lost=0.3, *, has_export=False):
 def test_lost_delayed_messages_give_a_gate_no_verdict(has_export):
     verdicts = gate(mail, {"error_rate": "1%"}, has_export=has_export)
     assert (bool(verdicts), verdicts.objectives[-1].verdict) == (False, "no verdict")
-    assert "delayed messages" in verdicts.cautions[0]
+    assert "`delay=`" in verdicts.cautions[0]
 
 
 def test_delayed_messages_that_are_not_due_give_no_bounds():
@@ -247,6 +250,80 @@ def test_failed_task_is_a_defect_if_nothing_is_left_to_await_it():
         assert lab.run(page(is_abandoned=True), until=END).facts.cautions == ()
 
 
+def test_failed_task_stays_a_defect_for_the_fixture(pytester):
+    pytester.makepyfile(
+        """
+        from foundation_lab import Workload, constant_rate, lab
+
+        def test_it(sim):
+            async def avatar():
+                raise KeyError("no avatar")
+
+            sim.picture = sim.task(avatar())
+            Workload(sim, "web", constant_rate(1), lambda: sim.sleep(0.1))
+            lab.finish(sim, 9.5)
+        """
+    )
+    result = run_pytest(pytester, "-W", "default::UserWarning")
+    result.stdout.fnmatch_lines(["*ModelDefect*"])
+
+
 def test_failed_task_of_a_simulation_that_its_function_finishes_is_followed():
     facts = lab.run(lambda: lab.finish(page(), END)).facts
     assert (facts.defects, facts.cautions) == ((), ())
+
+
+# -- Fault sweeps ----------------------------------------------------------------------------------
+
+
+def slow_calls(seed=1):
+    sim = fl.Simulation(seed)
+    db = fl.Backend(sim, "db", concurrency=50, service_time=2)
+    fl.Workload(sim, "web", fl.constant_rate(2), db.request)
+    return undrainable(sim)
+
+
+@pytest.mark.parametrize(
+    ("limits", "verdict", "breaks_at"),
+    [
+        ({"p50": 3}, "tolerated", None),
+        ({"p99": 30}, "no verdict", None),
+        ({"p99": 8}, "limit missed", 10),
+    ],
+)
+def test_fault_is_blamed_only_for_a_certain_miss(limits, verdict, breaks_at):
+    limits = limits | {"error_rate": "5%"}
+    faults = [fl.Pause(service="db", start=10)]
+    found = lab.fault_sweep(
+        slow_calls, faults=faults, until=END, seeds=1, workers=0, at_most=limits
+    )
+    assert found.frame["verdict", "breaks_at"].row(0) == (verdict, breaks_at)
+    assert bool(found) == (verdict == "tolerated")
+    assert any("ZeroDivisionError" in each for each in found.cautions)
+    assert found.plot() is not None
+
+
+@pytest.mark.parametrize("options", [{}, {"schedules": 2}])
+def test_fault_sweep_names_a_failed_task_that_it_could_not_follow(options):
+    def model(seed=1):
+        async def avatar():
+            raise KeyError("no avatar")
+
+        sim = slow_calls(seed)
+        sim.pictures = []
+        sim.telemetry.attach(
+            "fail", "fault.injected", lambda _: sim.pictures.append(sim.task(avatar()))
+        )
+        return sim
+
+    faults = [fl.Pause(service="db", start=10)]
+    limits = {"p50": 3, "error_rate": "5%"}
+    found = lab.fault_sweep(
+        model, faults=faults, until=END, seeds=1, workers=0, at_most=limits, **options
+    )
+    assert any("no avatar" in each for each in found.cautions)
+
+
+def test_impact_says_why_it_has_only_bounds():
+    impact = lab.impact(UNDRAINED["aborted"]())
+    assert any("ZeroDivisionError" in each for each in impact.cautions)

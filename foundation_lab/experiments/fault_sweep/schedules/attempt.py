@@ -23,6 +23,7 @@ from foundation_lab.experiments.outcome import Outcome
 from foundation_lab.faults import Fault
 from foundation_lab.faults.injection import schedule_faults
 from foundation_lab.faults.targets import targets_named
+from foundation_lab.recording.schema import UNAWAITED_TASK
 from foundation_lab.simulation.ending.ending import Breach, as_defects
 from foundation_lab.simulation.streams import Streams
 from foundation_lab.telemetry.events.coordination import MessageSent
@@ -100,6 +101,7 @@ def _judged(
         digest=result.digest if defects else None,
         defects=defects,
         rules=result.facts._rules,
+        cautions=tuple(each for each in result.facts.cautions if each.kind == UNAWAITED_TASK),
         schedule=tuple(sorted(faults, key=lambda fault: fault.start)),
         cues=cues,
     )

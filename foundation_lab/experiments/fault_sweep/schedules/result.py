@@ -207,6 +207,7 @@ def cautions_on(search: ScheduleSearch, rows: Sequence[Row]) -> Iterator[str]:
     if search.errors:
         count = count_text(len(search.errors), "schedule")
         yield f"{count} could not be run; the first is {search.errors[0]}"
+    yield from search.on_failed_tasks[:1]
     if names := [code(row.name) for row in rows if row.hit.rule in search.unrepeatable]:
         yield Note(
             f"the schedules that broke {first_few(names, 3)} did not do so again",

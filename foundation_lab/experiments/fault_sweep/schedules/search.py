@@ -126,6 +126,7 @@ class ScheduleSearch:
         self.tested: dict[str, int | None] = {}
         self.slow: Counter[Limit] = Counter()
         self.errors: list[str] = []
+        self.on_failed_tasks: list[str] = []
         self.unrepeatable: list[Rule] = []
 
     def run(self, runner: Runner) -> None:
@@ -235,6 +236,7 @@ class ScheduleSearch:
         return Hit(limit, probe, digest=trial.digest)
 
     def _learn_from(self, attempt: Attempt) -> None:
+        self.on_failed_tasks += [caution.note for caution in attempt.cautions]
         for cue, times in attempt.cues.items():
             self._cues[cue].append(times)
         for name, events in attempt.rules.items():
