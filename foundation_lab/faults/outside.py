@@ -98,12 +98,13 @@ class FaultChanges:
 
         with preparing_simulations([prepare] if self else []):
             yield
-        if self.added and not created:
+        targets = [sim for sim in created if not (self.added and sim._only_records)]
+        if self.added and not targets:
             raise FaultRefused(
                 "Cannot apply inject=, because the model creates no Simulation. Faults need its "
                 "services, workloads or agents, which a plain SimPy model does not have."
             )
-        for sim in created:
+        for sim in targets:
             add(sim)
 
 

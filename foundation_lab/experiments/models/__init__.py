@@ -2,6 +2,7 @@
 
 Start with `source`, which makes a `scenario` or a `function` of what the user passed.
 
+- `environments`: calls a function once, and records the SimPy environment that it may return.
 - `files`: imports the function named by a string such as ``model.py:shop``.
 - `stored`: attaches a model function to a saved run.
 - `edits`: detects edits to the variables and helpers that the function uses.

@@ -15,7 +15,6 @@ from functools import cached_property, partial
 from typing import TYPE_CHECKING, Any, NoReturn, TypeVar, cast
 
 import msgspec
-import simpy
 
 from foundation_lab.errors import EventsNotKept, SimulationFailed, warn_without_failing
 from foundation_lab.experiments.arguments import literal, noted, redacted, scalar
@@ -24,6 +23,7 @@ from foundation_lab.experiments.failures import UnusableModel, WithDefects
 from foundation_lab.experiments.layout import Layout
 from foundation_lab.experiments.models import dates, parameters, redefinitions
 from foundation_lab.experiments.models.edits import Definition, has_recordings
+from foundation_lab.experiments.models.environments import PlainRun, called, new_request
 from foundation_lab.experiments.reuse.fingerprint import package_of
 from foundation_lab.experiments.running.copies import copied
 from foundation_lab.experiments.running.seeding import seeded
@@ -110,6 +110,7 @@ class FunctionSource:
         warm_up: The end of the warm-up of its single runs, as the user wrote it.
         is_watched: Whether a `lab.record` block added SimPy events to its run. Reruns then need
             them too, or a comparison would say that the resources are gone.
+        request: Identifies the call of `lab` that runs it, also on a worker.
     """
 
     function: Callable[..., Any]
@@ -130,6 +131,7 @@ class FunctionSource:
     faults: FaultChanges = UNCHANGED
     warm_up: float | str | timedelta | None = None
     is_watched: bool = False
+    request: bytes = field(default_factory=new_request)
 
     sweep = None
 
@@ -187,6 +189,7 @@ class FunctionSource:
             definition=None,
             earlier_edits=(),
             named=(self.named or {}) | named,
+            request=new_request(),
         )
 
     def on_clock(self, until: object, time_unit: TimeUnit | None) -> FunctionSource:
@@ -496,7 +499,7 @@ class FunctionSource:
     ) -> tuple[Any, str | None]:
         obstacle: str | None = f"{self.name} runs its simulation itself, instead of returning it"
         with self._surroundings(), self._recording_block() if self.is_watched else nullcontext():
-            returned = self.build()
+            returned = called(self, end)
             if isinstance(returned, Simulation):
                 if not returned._runs:
                     obstacle = None
@@ -512,8 +515,8 @@ class FunctionSource:
                     raise
                 _conclude_once(returned)
                 return _kept_by(returned), obstacle
-        if isinstance(returned, simpy.Environment) and (end is not None or returned.now > 0):
-            return self._of_plain_environment(end), f"{self.name} is a plain SimPy model"
+        if isinstance(returned, PlainRun):
+            return self._of_plain_environment(returned, end), f"{self.name} is a plain SimPy model"
         return self._own_result(returned), obstacle
 
     def _finish(self, sim: Simulation, end: float | None, **watching: Any) -> None:
@@ -538,34 +541,23 @@ class FunctionSource:
     def _recording_block(self) -> AbstractContextManager[Recordings]:
         return recorded(self.name, self.effective_seed, None, is_for_one_model=True)
 
-    def _of_plain_environment(self, end: float | None) -> Recording:
-        """Call the function again, because a SimPy model is recorded only from its construction."""
-        with (
-            turn_of_a_model(),
-            seeded(self.effective_seed, self.function),
-            self._recording_block() as recordings,
-        ):
-            env = self.build()
-            has_ended = end is None or reached(end, env.now)
-            if not has_ended:
-                env.run(until=end)
+    def _of_plain_environment(self, run: PlainRun, end: float | None) -> Recording:
+        """Return the recording of a plain SimPy model, if it has run to the end."""
         # A clock that is past 0 has either run, or started late.
-        if not any(each.facts.has_run for each in recordings):
+        if not any(each.facts.has_run for each in run.recordings):
             if end is None:
                 raise TypeError(_NEEDS_AN_END)
-            if passed(end, env.now):
+            if passed(end, run.returned_at):
                 raise UnusableModel(
-                    f"The clock in {self.name} starts at t={env.now:g}, so it cannot run "
+                    f"The clock in {self.name} starts at t={run.returned_at:g}, so it cannot run "
                     f"until={end:g}. until is a point in time, so pass a later one."
                 )
-        if end is not None and has_ended:
-            self._require_end_at(env.now)
-        return self._only(recordings)
+        if end is not None and reached(end, run.returned_at):
+            self._require_end_at(run.returned_at)
+        return self._only(run.recordings)
 
     def _own_result(self, returned: Any) -> Any:
         """Return the result of a function that has run its model itself."""
-        if isinstance(returned, simpy.Environment):
-            raise TypeError(_NEEDS_AN_END)
         if isinstance(returned, Recordings):
             returned = self._only(returned)
         is_run = isinstance(returned, Recording | Aggregates)

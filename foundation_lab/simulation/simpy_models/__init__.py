@@ -8,5 +8,6 @@ its behaviour. Start with `block`, which detects new resources and processes.
 - `assigned_items`: tracks the lists that a model assigns to ``store.items``.
 - `races`: notes when a timer wins a race.
 - `model_bus`: records the events and spans that a plain SimPy model emits itself.
+- `tentative`: records a model function from the moment that it creates a plain environment.
 - `script`: runs a model that is a Python script.
 """
