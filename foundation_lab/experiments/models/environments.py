@@ -6,26 +6,30 @@ left out when the function's code, or its earlier run in the same experiment, sh
 
 from __future__ import annotations
 
-import dis
 import os
 from functools import lru_cache
-from itertools import pairwise
 from types import CodeType, FunctionType
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import simpy
 
+from foundation_lab._user_code.bytecode import CALLS, steps_of, subject_of
 from foundation_lab.experiments.failures import UnusableModel
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.simulation.simpy_models.tentative import tentatively_recorded
 from foundation_lab.units.instants import reached
 
 if TYPE_CHECKING:
+    from dis import Instruction
+
     from foundation_lab.experiments.models.function import FunctionSource
     from foundation_lab.simulation.simpy_models.block import Recordings
 
 _LITERALS: Final = frozenset({"BUILD_MAP", "BUILD_CONST_KEY_MAP", "BUILD_LIST", "LOAD_CONST"})
 """The instructions that end a literal, such as ``{"wait": mean(waits)}``."""
+
+_STATISTICS: Final = frozenset({"dict", "float", "len", "mean", "median", "percentile", "round"})
+"""The functions whose call commonly ends a model that returns numbers."""
 
 _WITH_OTHER_RESULTS: Final[set[bytes]] = set()
 """The `request` of each source that created an environment here, but returned something else."""
@@ -45,8 +49,8 @@ def called(source: FunctionSource, end: float | None) -> Any:
         UnusableModel: It returned an environment whose construction was not recorded.
     """
     function = source.function
-    is_literal = isinstance(function, FunctionType) and _returns_literals(function.__code__)
-    if is_literal or source.request in _WITH_OTHER_RESULTS:
+    has_numbers = isinstance(function, FunctionType) and _returns_only_numbers(function.__code__)
+    if has_numbers or source.request in _WITH_OTHER_RESULTS:
         returned = source.build()
     else:
         with tentatively_recorded(source.name, source.effective_seed) as block:
@@ -73,10 +77,19 @@ def new_request() -> bytes:
 
 
 @lru_cache(maxsize=64)
-def _returns_literals(code: CodeType) -> bool:
-    """Return whether each ``return`` has a literal. A jump to one may bring any other value."""
+def _returns_only_numbers(code: CodeType) -> bool:
+    """Return whether each ``return`` evidently has numbers. A jump to one may bring any value."""
+    steps = steps_of(code)
     return all(
-        before.opname in _LITERALS and not step.is_jump_target
-        for before, step in pairwise(dis.get_instructions(code))
+        _gives_numbers(steps, index - 1) and not step.is_jump_target
+        for index, step in enumerate(steps)
         if step.opname == "RETURN_VALUE"
     )
+
+
+def _gives_numbers(steps: list[Instruction], index: int) -> bool:
+    step = steps[index]
+    if step.opname in CALLS:
+        subject = subject_of(steps, index)
+        return subject is not None and steps[subject].argval in _STATISTICS
+    return step.opname in _LITERALS or (step.opname == "BINARY_OP" and step.argrepr == "/")

@@ -1,6 +1,7 @@
 """A function that returns a plain SimPy environment is called once for each run."""
 
 import random
+import statistics
 
 import pytest
 import simpy
@@ -30,6 +31,11 @@ def opened(env, seed=0):
 
 def is_recording():
     return hasattr(simpy.Process.__init__, "__wrapped__")
+
+
+def was_recorded(seed):
+    opened(Environment(), seed).run()
+    return int(is_recording())
 
 
 @pytest.mark.parametrize("kind", [Environment, Branch])
@@ -104,6 +110,19 @@ def test_function_that_spells_out_its_numbers_is_never_recorded():
         return {"end": env.now, "recorded": int(is_recording())}
 
     assert sweep_here(model, seeds=3).frame["recorded"].to_list() == [0, 0, 0]
+
+
+@pytest.mark.parametrize(
+    "model",
+    [lambda seed: was_recorded(seed) / 2, lambda seed: statistics.mean([was_recorded(seed)])],
+    ids=["quotient", "mean"],
+)
+def test_function_that_ends_with_a_statistic_is_never_recorded(model):
+    assert sweep_here(model, seeds=1).frame["value"].to_list() == [0]
+
+
+def test_environment_that_is_returned_on_a_condition_is_recorded():
+    assert lab.run(lambda seed=1: opened(Environment()) if seed else {"wait": 0}, until=5).counts
 
 
 def test_function_that_has_returned_numbers_is_not_recorded_again_in_that_sweep():
