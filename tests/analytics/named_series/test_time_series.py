@@ -58,10 +58,11 @@ def values(name, rows=None):
     return (table() if rows is None else rows).filter(series=name)["value"].to_list()
 
 
-def by_window(rows, figure):
+def by_window(rows, figure, *, last_is_unknown=False):
     start = pl.col("time") - (pl.col("duration") if "duration" in rows else 0)
     windows = rows.group_by(window=start // 10).agg(value=figure).sort("window")
-    return pytest.approx(windows["value"].to_list())
+    *earlier, last = windows["value"]
+    return pytest.approx([*earlier, None if last_is_unknown else last])
 
 
 def test_a_stream_has_the_figures_of_its_own_requests():
@@ -70,16 +71,18 @@ def test_a_stream_has_the_figures_of_its_own_requests():
     is_ok = pl.col("outcome") == "ok"
     assert len(started) > len(ended) + 20, "the rate must include requests that never ended"
     assert values("rate of orders") == by_window(started, pl.len() / 10)
-    assert values("failures of orders") == by_window(ended, 1 - is_ok.mean())
-    assert values("latency of orders") == by_window(ended, pl.col("duration").filter(is_ok).mean())
+    latency = pl.col("duration").filter(is_ok).mean()
+    assert values("failures of orders") == by_window(ended, 1 - is_ok.mean(), last_is_unknown=True)
+    assert values("latency of orders") == by_window(ended, latency, last_is_unknown=True)
     counts = table().filter(series="latency of orders")["count"]
-    assert counts.to_list() == by_window(ended, is_ok.sum())
+    assert [*counts[:-1], None] == by_window(ended, is_ok.sum(), last_is_unknown=True)
 
 
 def test_nested_calls_give_only_the_streams_of_their_requests():
     of_calls = analytics.time_series(shop().calls, 10)
     assert set(of_calls["subject"]) == {"orders", "reads"}
-    assert values("latency of orders", of_calls) == pytest.approx(values("latency of orders"))
+    *known, _ = values("latency of orders")  # only the run has the requests in flight
+    assert values("latency of orders", of_calls)[:-1] == pytest.approx(known)
 
 
 def test_open_work_is_the_mean_number_of_open_requests():
@@ -160,11 +163,11 @@ def test_a_burst_gets_windows_short_enough_to_show_its_course():
 
 
 def test_longer_windows_of_the_table_weigh_each_value_by_its_count():
-    fine = analytics.time_series(shop(), 2)
+    fine = analytics.time_series(shop(), 2).filter(pl.col("time") < 30)  # all outcomes are known
     assert_frame_equal(analytics.time_series(fine), fine, check_exact=True)
     assert_frame_equal(
         analytics.time_series(fine, 10).select("time", "series", "value"),
-        table().select("time", "series", "value"),
+        table().filter(pl.col("time") < 30).select("time", "series", "value"),
     )
 
 
@@ -251,4 +254,5 @@ def test_plot_has_a_panel_for_each_measure_in_its_unit():
         ("open work", ""),
     ]
     (line,) = [mark for mark in chart.marks if (mark.name, mark.panel) == ("orders", 1)]
-    assert line.y / 100 == pytest.approx(values("failures of orders"))
+    expected = np.array(values("failures of orders"), float)
+    assert line.y / 100 == pytest.approx(expected, nan_ok=True)

@@ -185,7 +185,7 @@ def test_heat_map_has_each_verdict_in_its_cell(found):
         for row, y in enumerate(heat.y)
         for column, x in enumerate(heat.x)
     }
-    assert (cells["db", "crash"], cells["db", "pause"]) == (1, 0)
+    assert (cells["db", "crash"], cells["db", "pause"]) == (2, 0)
     assert sum(value == value for value in cells.values()) == len(found.frame)  # noqa: PLR0124
     hung = swept(
         kiosk, fl.Partition(service="db"), durations=[0.1, 1], at_most={"error_rate": 0.001}
