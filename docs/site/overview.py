@@ -48,6 +48,7 @@ MAIN_NAMES = {
         "lab.replay": "guide/replay",
         "lab.compare": "guide/replay",
         "lab.impact": "guide/replay",
+        "lab.repeatable": "verdicts",
         "lab.sweep": "guide/experiments",
         "lab.find": "guide/experiments",
     },

@@ -19,7 +19,6 @@ import numpy as np
 from foundation_lab._interface.interrupts import heeding_interrupts
 from foundation_lab.errors import (
     DoubtfulResult,
-    DoubtfulRuntimeWarning,
     EstimatedSuccess,
     ModelDefect,
     RunInterrupted,
@@ -43,6 +42,7 @@ from foundation_lab.experiments.metrics import (
     require_values,
     warn_of_units,
 )
+from foundation_lab.experiments.models.carried_state import Check, checked_run, forget_start
 from foundation_lab.experiments.models.function import FunctionModel
 from foundation_lab.experiments.models.source import Runnable, source_of, with_faults
 from foundation_lab.experiments.outcome import (
@@ -82,7 +82,7 @@ from foundation_lab.recording.retention import Keep
 from foundation_lab.recording.storage.parquet_folder import versions
 from foundation_lab.simulation.arguments import whole_or_none
 from foundation_lab.simulation.ending.plausibility import warn_of_lost_waits
-from foundation_lab.units.formatting import count_text, first_few
+from foundation_lab.units.formatting import count_text
 from foundation_lab.units.model_time import (
     TimeUnit,
     from_seconds,
@@ -200,7 +200,6 @@ class Experiment:
         self._resumed = self._done = self._planned = 0
         self._refusals: Counter[store.Refusal] = Counter()
         self._passed_on: set[worker_warnings.Forwarded] = set()
-        self._changed_variables: set[str] = set()
         self._unchecked: str | None = None
         self._has_checked_metrics = self._has_warned_of_failure = self._knows_unit = False
 
@@ -227,7 +226,10 @@ class Experiment:
         warm_up = self._warm_up and self.warm_up  # as written, since only a run shows its unit
         found = self._fingerprint((model.values, self._warm_up_key, journeys))
         volume = math.inf if self._runs_users_code else model.volume
-        options = {"warm_up": warm_up, "journeys": journeys, "metrics": self._named_metrics}
+        options: dict[str, Any] = {"warm_up": warm_up, "journeys": journeys}
+        options["metrics"] = self._named_metrics
+        if isinstance(model, FunctionModel):
+            options["run"] = checked_run
         job = Job(partial(run, model, self.measure, **options), found, volume)
         origin = None
         if self.out is not None:
@@ -259,7 +261,10 @@ class Experiment:
         self._planned += len(runs_of)
         if runs_of and self.progress is True and self._show is not None:
             self._show(self._done, self._planned)  # a callback hears only of finished runs
-        for task, answer in self._pool.run(sorted(runs_of, key=turn_of.__getitem__)):
+        tasks = sorted(runs_of, key=turn_of.__getitem__)
+        if self._function is not None and self._planned > 1:
+            self._add_checks(tasks, runs_of)
+        for task, answer in self._pool.run(tasks):
             finished = _without_secrets(answer, runs_of[task])
             if finished.outcome.is_refusal:
                 raise UnusableModel(finished.outcome.error)
@@ -267,13 +272,22 @@ class Experiment:
             if self._done == _SEEDS_TO_COMPARE * len(plan):
                 self._require_independent_runs()
             self._pass_on(finished.warnings)
-            self._changed_variables.update(finished.changed)
             self._warn_of_first_failure(runs_of[task], task.seed)
             self._check_metrics(finished.outcome)
             self._apply_unit(finished.outcome)
             if self._show is not None:
                 self._show(self._done, self._planned)
         self._require_independent_runs()
+
+    def _add_checks(self, tasks: Sequence[Task], runs_of: Mapping[Task, Runs]) -> None:
+        """Choose the runs that show whether a function's runs depend on each other."""
+        lasts = {runs_of[task]: task for task in tasks}
+        checks: dict[Task, Check] = dict.fromkeys(lasts.values(), "last")
+        if tasks and not self._done:
+            checks[tasks[0]] = "first"
+        for task, check in checks.items():
+            run = partial(cast("Any", task.job.run), run=partial(checked_run, check=check))
+            task.job = Job(run, task.job.fingerprint, task.job.volume)
 
     def run_unsaved(
         self, like: Runs, calls: Iterable[tuple[Callable[[int], Outcome], int]]
@@ -291,7 +305,6 @@ class Experiment:
             self._done += 1
             self._unsaved += 1
             self._pass_on(finished.warnings)
-            self._changed_variables.update(finished.changed)
             while due and due[0] in early:
                 yield early.pop(due.popleft())
             if self._show is not None:
@@ -337,6 +350,7 @@ class Experiment:
             else:
                 self._show = self.progress or None
             stack.callback(self._pool.close)
+            stack.callback(forget_start, self.source)
             self._resources = stack.pop_all()
         return self
 
@@ -346,8 +360,6 @@ class Experiment:
             self.results.interrupted = kind is KeyboardInterrupt
             if self._store is not None and kind is None and self.saves_results:
                 self._write_results(self._store)
-            if kind is None:
-                self._changed_variables.update(self._pool.final_check())
         if kind is None:
             self._warn_at_end()
         if self.results.interrupted:
@@ -359,7 +371,6 @@ class Experiment:
             self._warn_of_same_runs()
         self._warn_of_idle_warm_up()
         self._warn_of_collisions()
-        self._warn_of_shared_state()
         warn_of_lost_waits(caution for run in self.results._outcomes for caution in run.cautions)
         if not self.expects_failures:
             self._warn_of_first_defect()
@@ -393,15 +404,6 @@ class Experiment:
                     run = f"{self.name} ({entry.label}, seed {seed})"
                     warn(printable(f"{run}: {defects[0].text}"), ModelDefect)
                     return
-
-    def _warn_of_shared_state(self) -> None:
-        if self._changed_variables and self._done > 1:
-            message = (
-                f"{self.name} changes {first_few(sorted(self._changed_variables), 3)}, which all "
-                "runs on a worker share. Unless each run resets this state, results can depend on "
-                "scheduling. Create it inside the function."
-            )
-            warn_without_failing(printable(message), DoubtfulRuntimeWarning)
 
     def _warn_of_idle_warm_up(self) -> None:
         if self._warm_up is not None and (outcomes := self.results._outcomes):

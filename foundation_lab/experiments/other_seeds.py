@@ -7,6 +7,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, cast
 
 from foundation_lab.errors import InvalidRecording, ignoring_warnings
+from foundation_lab.experiments.models.carried_state import require_same_start
 from foundation_lab.experiments.models.function import FunctionSource
 from foundation_lab.experiments.models.source import source_of
 from foundation_lab.experiments.rerun_progress import RerunProgress
@@ -53,5 +54,6 @@ def _seed_and_model(run: Recording) -> tuple[int, Callable[..., Recording]]:
             "would not be comparable. Run the model again, and analyse the new run."
         )
     function.warn_if_redefined()
+    require_same_start(run)
     seed = function.effective_seed
     return seed, lambda other, **shown: replace(function, seed=other).repeat(is_muted=True, **shown)

@@ -7,7 +7,7 @@ function's result is sent back, so each worker has one recording in memory at a 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
-from contextlib import closing, nullcontext
+from contextlib import closing, contextmanager, nullcontext
 from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
@@ -43,6 +43,7 @@ from foundation_lab.recording.aggregates.aggregates import Aggregates
 from foundation_lab.recording.aggregates.intervals import LEAST_RUNS
 from foundation_lab.recording.origin import made_by
 from foundation_lab.recording.recording import Recording
+from foundation_lab.simulation.concurrency.turns import turn
 from foundation_lab.units.formatting import count_text
 
 if TYPE_CHECKING:
@@ -62,7 +63,8 @@ def repeat(
 
     Raises:
         ValueError: No run of the sweep is complete.
-        EventsNotKept: The model is a function that returns neither events nor lists.
+        EventsNotKept: The model is a function that returns neither events nor lists, or a run was
+            not kept and may not be repeated unasked.
         InvalidRecording: A run was not kept, and its model has changed or was not saved.
     """
     with heeding_interrupts():
@@ -215,13 +217,33 @@ def _examined(  # noqa: PLR0917  (the pool passes the seed after the others)
 def _kept_or_made_again(model: Model, shelf: Shelf | None, seed: int, expected: Outcome) -> Kept:
     kept = None if shelf is None else shelf.get(seed)
     if kept is None:
-        kept = _made_again(model, seed, expected)
+        with _without_trace(model):
+            kept = _made_again(model, seed, expected)
         if shelf is not None:
             shelf.put(seed, kept)
     elif isinstance(kept, Recording) and isinstance(model, FunctionModel) and kept.facts.function:
         # The advice of an analysis depends on whether a run has its function.
         made_by(replace(model.source, seed=seed), kept)
     return kept
+
+
+@contextmanager
+def _without_trace(model: Model) -> Iterator[None]:
+    """Let the block repeat a run, which the user has not asked for by calling an analysis."""
+    if not isinstance(model, FunctionModel):
+        yield
+        return
+    with turn():
+        permission = model.source.permission_to_repeat()
+        if permission.obstacle is not None:
+            raise EventsNotKept(
+                printable(
+                    "This analysis needs the sweep's runs, which were not kept. They were not run "
+                    f"again, because {permission.obstacle}. results.summary() needs no events."
+                )
+            )
+        with permission.without_trace():
+            yield
 
 
 def _made_again(model: Model, seed: int, expected: Outcome) -> Kept:
@@ -243,7 +265,7 @@ def _made_again(model: Model, seed: int, expected: Outcome) -> Kept:
             raise InvalidRecording(_CHANGED)
         return result
 
-    lists = lists_in(result)
+    lists = {name: values.copy() for name, values in lists_in(result).items()}  # they are put back
     if not lists:
         raise EventsNotKept(
             "This analysis needs events, but the model returns only scalars. Return the simulation "

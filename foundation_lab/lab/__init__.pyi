@@ -12,6 +12,7 @@ from foundation_lab.analytics.explore.result import Analysis as Analysis
 from foundation_lab.analytics.overview.api import overview as overview
 from foundation_lab.collecting import Collected as Collected, collect as collect
 from foundation_lab.experiments.anomalies import anomalies as anomalies
+from foundation_lab.experiments.containment.permission import repeatable as repeatable
 from foundation_lab.experiments.explain.api import explain as explain
 from foundation_lab.experiments.explain.result import Explanation as Explanation
 from foundation_lab.experiments.fault_sweep.api import fault_sweep as fault_sweep

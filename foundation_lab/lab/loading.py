@@ -51,10 +51,10 @@ def load(folder: str | Path, model: ModelFunction | None = None) -> Any:
     recording = load_first(folder)
     if model is None:
         return recording
-    from foundation_lab.experiments.models.source import repeatable, with_function
+    from foundation_lab.experiments.models.source import model_to_repeat, with_function
 
     recording = with_function(recording, model)
-    if edits := repeatable(recording).edits():
+    if edits := model_to_repeat(recording).edits():
         warn(
             f"{', '.join(edits)} produces different events from those in {folder}, so it does not "
             "match the model that was recorded. Use lab.reproduce to see the first difference."

@@ -23,7 +23,7 @@ from foundation_lab.errors import warn
 from foundation_lab.experiments.models.source import (
     ModelFunction,
     function_of,
-    repeatable,
+    model_to_repeat,
     warn_if_redefined,
     warn_of_edits,
 )
@@ -136,7 +136,7 @@ def reproduce(
     """
     recording = _loaded(recording)
     if model is None:
-        known = repeatable(recording)
+        known = model_to_repeat(recording)
         warn_of_edits(known)
         warn_if_redefined(known)
         fresh = known.repeat(progress=True)

@@ -6,6 +6,7 @@ The modules that load models are slow to import, so they are imported on first u
 from __future__ import annotations
 
 import threading
+from contextlib import nullcontext
 from pathlib import Path
 from typing import TYPE_CHECKING, cast
 
@@ -306,7 +307,7 @@ def finish(
     """
     from foundation_lab.recording.work.estimates import NEEDS_FUNCTION
     from foundation_lab.simulation.completion import complete
-    from foundation_lab.simulation.ending.drain import DrainResult, drained
+    from foundation_lab.simulation.ending.drain import drained
 
     require_events(sim.keep, sim.name)
     if sim.telemetry.sealed:
@@ -324,8 +325,7 @@ def finish(
             live=_live_figure if live else None,
             before_seal=before_seal,
         )
-    held = DrainResult(failure=NEEDS_FUNCTION)
-    recording = drained(sim, sim.recording, lambda _: held)
+    recording = drained(sim, sim.recording, lambda: nullcontext(NEEDS_FUNCTION))
     free_finished_runs()
     _warn_of_findings(recording.facts, pressed)
     return recording
@@ -351,6 +351,8 @@ def _warn_if_interrupted(facts: Facts, pressed_before: int) -> None:
         f"Ctrl-C interrupted {facts.name} at t={facts.until:g}, so the results cover only part of "
         "the run."
     )
+    if facts.status == "complete" and facts.estimates:
+        message = f"Ctrl-C ended the drain phase of {facts.name}. The run itself is complete."
     warn_without_failing(message, RunInterrupted)  # an error would lose the recording
 
 

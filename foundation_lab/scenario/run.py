@@ -81,13 +81,13 @@ def run_scenario(
                     complete(sim, until, progress=progress, live=live, before_seal=alerts.finish)
             else:
                 complete(sim, until, progress=progress, live=live)
+            if keep == "events":
+                return signed(drained(sim, sim.recording))
+            return drained(sim, sim.aggregates)
     except SimulationFailed as error:
         if error.recording is not None:
             signed(error.recording)
         raise
-    if keep == "events":
-        return signed(drained(sim, sim.recording))
-    return drained(sim, sim.aggregates)
 
 
 def watched_simulation(

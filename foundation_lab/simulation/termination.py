@@ -7,6 +7,7 @@ cannot wait: where it does, it ends. Tasks are cancelled, and cancelled again at
 
 from __future__ import annotations
 
+from contextlib import suppress
 from typing import TYPE_CHECKING, Any, Final
 
 from simpy.events import PENDING
@@ -37,6 +38,19 @@ def terminate(sim: Simulation, owner: object) -> None:
     for process in [each for each in sim._living if each._context.owner is owner]:
         if process.is_alive:
             end_process(sim, process)
+
+
+def close_all(sim: Simulation) -> None:
+    """Run the cleanup code of all processes and tasks now, and not in some garbage collection."""
+    loop: Any = sim._coroutines.loop
+    for task in () if loop is None else loop.pending_tasks():
+        task._log_destroy_pending = False
+        _close_one(sim, task.get_coro(), "cr_frame")
+    for generator in () if loop is None else loop._asyncgens:
+        with suppress(Exception):
+            generator.aclose().send(None)
+    for process in sim.living():
+        close(sim, process, process._generator)
 
 
 def end_process(sim: Simulation, process: Process) -> None:
@@ -124,14 +138,14 @@ def _delegates(work: Any) -> list[Any]:
     return chain
 
 
-def _close_one(sim: Simulation, generator: Any) -> BaseException | None:
+def _close_one(sim: Simulation, generator: Any, frame: str = "gi_frame") -> BaseException | None:
     for _ in range(MOST_WAITS):
         try:
             generator.close()
         except sim.endings:
             return None
         except RuntimeError as error:
-            if generator.gi_frame is None:
+            if getattr(generator, frame, None) is None:
                 return error
             continue  # the cleanup code waited, and is closed there
         except BaseException as error:  # noqa: BLE001  (the caller reports it)

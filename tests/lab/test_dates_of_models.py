@@ -13,7 +13,6 @@ import pytest
 
 from foundation_lab import Simulation, Workload, lab, poisson, telemetry
 from foundation_lab.experiments.models.dates import at_a_fixed_time_of_day
-from foundation_lab.experiments.models.source import repeatable
 from foundation_lab.simulation.asyncio_loop.clocks import start_times
 
 

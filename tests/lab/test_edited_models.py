@@ -6,7 +6,7 @@ from types import ModuleType
 import pytest
 
 from foundation_lab import lab
-from foundation_lab.experiments.models.source import repeatable
+from foundation_lab.experiments.models.source import model_to_repeat
 
 CELL = """
 import functools, itertools, logging, os, random
@@ -105,7 +105,7 @@ def notebook(monkeypatch):
 )
 def test_edit_is_named(notebook, cell, name) -> None:
     notebook.execute(cell)
-    assert repeatable(notebook.run).edits() == (name,)
+    assert model_to_repeat(notebook.run).edits() == (name,)
 
 
 @pytest.mark.parametrize(

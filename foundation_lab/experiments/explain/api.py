@@ -5,6 +5,7 @@ from __future__ import annotations
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast
+from weakref import WeakKeyDictionary
 
 from foundation_lab._interface.interrupts import heeding_interrupts
 from foundation_lab._interface.suggestions import explains_keywords
@@ -16,7 +17,12 @@ from foundation_lab.experiments.explain.replay import Watcher, needed_faults, re
 from foundation_lab.experiments.explain.result import Explanation
 from foundation_lab.experiments.explain.wording import lines_of
 from foundation_lab.experiments.models.function import FunctionSource
-from foundation_lab.experiments.models.source import ModelFunction, repeatable, with_function
+from foundation_lab.experiments.models.source import (
+    ModelFunction,
+    model_to_repeat,
+    obstacle_to_unasked_rerun,
+    with_function,
+)
 from foundation_lab.experiments.rerun_progress import RerunProgress
 from foundation_lab.experiments.shrinking import BUDGET, Shrunk
 from foundation_lab.prose import Note, code
@@ -45,6 +51,9 @@ _MOST_AGENTS: Final = 20
 
 _MOST_FAULTS: Final = 8
 """The last faults that are shown if it is not known which are needed."""
+
+_ASKED: Final[WeakKeyDictionary[Recording, dict[str, _Found]]] = WeakKeyDictionary()
+"""What the reruns of `explain` have shown for each recording, by rule."""
 
 
 @explains_keywords
@@ -107,7 +116,7 @@ def explain(
             f"explain() expects a recording, got {type(recording).__name__}. Use "
             "lab.explain(lab.run(...)), or lab.explain(found.recording(0)) after a fault sweep."
         )
-    return explanation_of(recording, rule)
+    return explanation_of(recording, rule, is_asked=True)
 
 
 @heeding_interrupts()
@@ -117,6 +126,7 @@ def explanation_of(
     *,
     reruns: int = BUDGET,
     essential: Collection[str] = (),
+    is_asked: bool = False,
 ) -> Explanation:
     """Implement `explain`.
 
@@ -125,12 +135,20 @@ def explanation_of(
         rule: The rule.
         reruns: The most calls of the model. With none, the result has only what was recorded.
         essential: The plans of faults without which the rule is already known to hold.
+        is_asked: Whether the user asked for the reruns. Otherwise those of an earlier `explain` are
+            used, and the model is rerun only if it may be.
     """
     run = cast("Recording", whole_run(run))
     problem = problem_named(run.facts, rule)
     if problem is None:
         return Explanation(run.facts, _needed=Shrunk((), is_minimal=True))
-    found = _replayed(run, problem, reruns, essential)
+    found: _Found | str | None = None if is_asked else _ASKED.get(run, {}).get(problem.rule)
+    if found is None and reruns and not is_asked:
+        found = obstacle_to_unasked_rerun(run)
+    if found is None:
+        found = _replayed(run, problem, reruns, essential)
+    if is_asked and isinstance(found, _Found):
+        _ASKED.setdefault(run, {})[problem.rule] = found
     if isinstance(found, str):
         found = _Found(problem, doubts=[_only_recorded(run, found)])
     problem, period = found.problem, _period_of(run, found.problem)
@@ -210,7 +228,7 @@ def _replayed(
 
 def _model_of(run: Recording) -> Repeatable | str:
     try:
-        model = repeatable(run)
+        model = model_to_repeat(run)
     except InvalidRecording:
         if run.facts.function is not None:
             return Note("it was saved without its function", "use `lab.explain(path, model)`")

@@ -14,7 +14,8 @@ from foundation_lab.analytics.objectives.error_budget import bad_shares
 from foundation_lab.analytics.streams.end_to_end import derived_work
 from foundation_lab.analytics.streams.ledger import ledger_of
 from foundation_lab.errors import InvalidRecording, ignoring_warnings
-from foundation_lab.experiments.models.source import repeatable
+from foundation_lab.experiments.models.carried_state import require_same_start
+from foundation_lab.experiments.models.source import model_to_repeat, obstacle_to_unasked_rerun
 from foundation_lab.experiments.rerun_progress import RerunProgress
 from foundation_lab.recording.fault_spans import fault_spans
 from foundation_lab.recording.origin import Repeatable, obstacle_to_redeclaring
@@ -44,6 +45,8 @@ def unless_impossible(measure: Callable[[Recording], _T], run: Recording) -> _T 
         return "its model cannot be run again"
     if edits:
         return f"{', '.join(edits)} changed after the run"
+    if obstacle := obstacle_to_unasked_rerun(run):
+        return obstacle
     try:
         return measure(run)
     except Exception as error:  # noqa: BLE001  (the user's model may raise anything)
@@ -62,7 +65,7 @@ def model_for_counterfactuals(run: Recording) -> Repeatable:
     Raises:
         InvalidRecording: The run cannot be repeated without a fault; the message has a remedy.
     """
-    model = repeatable(run)
+    model = model_to_repeat(run)
     if obstacle := obstacle_to_redeclaring(run):
         raise InvalidRecording(f"The recording {obstacle}.")
     if model.obstacle is not None:
@@ -94,6 +97,8 @@ def counterfactual_without(
     plans = fault_spans(run)["plan"].unique(maintain_order=True).to_list()
     if plans == [plan]:
         return counterfactual_without(run, None, work, bar)
+    if not known:
+        require_same_start(run)
     edits = model.edits()
     with RerunProgress(run, 1) as own_bar:
         repeat, left_out, separate = _repeat(model, plan, plans, bar or own_bar)

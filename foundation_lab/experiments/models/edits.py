@@ -2,7 +2,7 @@
 
 A run keeps the fingerprint of its model in parts, such as ``RATE``, ``CONFIG['slots']`` or
 ``Shop.order``. Parts that the model changes itself, such as logs, counters and caches, are its
-state and not its definition, so they are not compared.
+state and not its definition, so they are no edits; see `carried_state`.
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ from contextlib import suppress
 from typing import Any, Final
 from weakref import WeakKeyDictionary
 
-from foundation_lab.experiments.reuse.parts import Part, digests_of_parts
+from foundation_lab.experiments.reuse.parts import CONTENTS, Part, digests_of_parts
 
 _STATE: Final[WeakKeyDictionary[Any, set[Part]]] = WeakKeyDictionary()
 """The parts that any run of a function has changed; a log of errors stays empty in most runs."""
@@ -30,7 +30,7 @@ class Definition:
     def settle(self) -> None:
         """Take what has changed during the run as the model's own state."""
         before, after = self._digests, digests_of_parts(self._function, self._arguments)
-        self._state.update(_changed(before, after))
+        self._state.update(changed_between(before, after))
         known = {part.variable for part in before}
         imported_by_the_run = {part: after[part] for part in after if part.variable not in known}
         self._digests = before | imported_by_the_run
@@ -38,7 +38,15 @@ class Definition:
     def edits(self) -> tuple[str, ...]:
         """Return the names of the parts that have been changed since, but not by the model."""
         now = digests_of_parts(self._function, self._arguments)
-        return tuple(sorted({str(part) for part in _changed(self._digests, now) - self._state}))
+        edited = changed_between(self._digests, now) - self._state
+        return tuple(sorted({str(part) for part in edited if CONTENTS not in part.path}))
+
+    def changed_by_runs(self) -> set[str]:
+        """Return the names of the model's own state that is no longer as before the run."""
+        if not self._state:
+            return set()
+        now = digests_of_parts(self._function, self._arguments)
+        return set(map(str, changed_between(self._digests, now) & self._state))
 
 
 def has_recordings(function: Any) -> bool:
@@ -48,6 +56,6 @@ def has_recordings(function: Any) -> bool:
     return False
 
 
-def _changed(before: dict[Part, bytes], after: dict[Part, bytes]) -> set[Part]:
+def changed_between(before: dict[Part, bytes], after: dict[Part, bytes]) -> set[Part]:
     """Return the parts that differ. One that is added or removed changes the part around it."""
     return {part for part in before.keys() & after.keys() if before[part] != after[part]}

@@ -9,6 +9,7 @@ from __future__ import annotations
 import inspect
 import math
 from contextlib import contextmanager, nullcontext
+from contextvars import copy_context
 from copy import copy
 from dataclasses import dataclass, field, replace
 from functools import cached_property, partial
@@ -18,7 +19,13 @@ import msgspec
 
 from foundation_lab.errors import EventsNotKept, SimulationFailed, warn_without_failing
 from foundation_lab.experiments.arguments import literal, noted, redacted, scalar
-from foundation_lab.experiments.drain.rerun import Rerun
+from foundation_lab.experiments.chance import sources_of_chance
+from foundation_lab.experiments.containment.permission import (
+    Permission,
+    Subject,
+    permission_to_continue,
+    permission_to_repeat,
+)
 from foundation_lab.experiments.failures import UnusableModel, WithDefects
 from foundation_lab.experiments.layout import Layout
 from foundation_lab.experiments.models import dates, parameters, redefinitions
@@ -47,7 +54,7 @@ from foundation_lab.recording.time_units import (
 from foundation_lab.simulation.completion import complete
 from foundation_lab.simulation.concurrency.turns import turn, turn_of_a_model
 from foundation_lab.simulation.creation import limiting_rows
-from foundation_lab.simulation.ending.drain import drained
+from foundation_lab.simulation.ending.drain import Permit, drained
 from foundation_lab.simulation.ending.ending import as_defects
 from foundation_lab.simulation.ending.model_call import ModelCall, Purpose, calling
 from foundation_lab.simulation.engine import Simulation
@@ -322,6 +329,15 @@ class FunctionSource:
         """Return what has changed in the model since its run; see `Repeatable`."""
         return self.earlier_edits + (() if self.definition is None else self.definition.edits())
 
+    @property
+    def subject(self) -> Subject:
+        """The function with the user's other objects that its runs get."""
+        return Subject(self.function, {**self.arguments, "inject": self.faults.added})
+
+    def permission_to_repeat(self) -> Permission:
+        """Return whether the function may be called although the user has not asked for that."""
+        return permission_to_repeat(self.subject)
+
     def repeat(
         self,
         prepare: Callable[[Any], object] | None = None,
@@ -331,9 +347,27 @@ class FunctionSource:
     ) -> Recording:
         """Make the run of a recording again; see `Repeatable`.
 
-        An unchanged repeat fills the model's notifiers in memory again, unless it `is_muted`.
+        An unchanged repeat fills the model's notifiers in memory again, unless it `is_muted`. A
+        changed one serves an analysis, so it leaves no trace if the model allows that.
         """
-        purpose: Purpose = "repeat" if is_muted or prepare is not None else "reproduction"
+        if prepare is None:
+            return self._repeat(None, progress, is_muted=is_muted)
+        with turn():
+            permission = self.permission_to_repeat()
+            if permission.obstacle is not None:
+                return self._repeat(prepare, progress, is_muted=True)
+            with permission.without_trace() as quiet:
+                shown = quiet.aloud(progress) if callable(progress) else False
+                return self._repeat(prepare, shown, is_muted=True)
+
+    def _repeat(
+        self,
+        prepare: Callable[[Any], object] | None,
+        progress: bool | Callable[[float], object],  # noqa: FBT001  (as in `repeat`)
+        *,
+        is_muted: bool,
+    ) -> Recording:
+        purpose: Purpose = "repeat" if is_muted else "reproduction"
         if prepare is not None and self.obstacle is not None:
             raise ValueError(f"The run cannot be changed, because {self.obstacle}.")
         # The events at the last instant belong to a run that was cut short.
@@ -413,13 +447,14 @@ class FunctionSource:
     ) -> tuple[Any, str | None]:
         """Return the recording, aggregates or numbers of a run, and its `obstacle`."""
         date_readings, until = dates.date_readings(), self.until if end is None else end
-        plain = replace(self, definition=None)
-        change = prepare if purpose == "repeat" else None
-        rerun = Rerun(self.function, partial(plain._repeated, purpose, change, until))
         try:
             with self._calling(purpose) as call:
                 result, obstacle = self._run(prepare, until, **watching)
-                result = _drained(_concluded(result, call), call.last_run, rerun)
+                result = _concluded(result, call)
+                if (sim := call.last_run) is not None:
+                    # A context variable that the model sets later is part of its traces.
+                    permit = partial(self._permit, sim, result)
+                    result = copy_context().run(_drained, result, sim, permit)
                 result = warmed_up(self._in_seconds(result), self.warm_up)
         finally:
             if self.definition is not None:
@@ -429,6 +464,18 @@ class FunctionSource:
         if is_unchanged and is_complete and end is None and dates.date_readings() > date_readings:
             dates.compare_with_earlier_run(self, result.digest)
         return result, obstacle
+
+    @contextmanager
+    def _permit(self, sim: Simulation, result: object) -> Iterator[str | None]:
+        """Yield why a simulation may not run on, or else let the block leave no trace."""
+        with turn():
+            permission = permission_to_continue(self.subject, sim, result)
+            if permission.obstacle is not None:
+                yield permission.obstacle
+                return
+            # Its draws say nothing about how the run was seeded, so they are collected apart.
+            with permission.without_trace(), sources_of_chance(), self._surroundings():
+                yield None
 
     def _in_seconds(self, result: Any) -> Any:
         """Apply the time unit to a run, and check that its end was read on the right clock."""
@@ -447,17 +494,6 @@ class FunctionSource:
                 f"time unit only once it runs. Also pass time_unit={unit!r} here."
             )
         return result
-
-    @contextmanager
-    def _repeated(
-        self, purpose: Purpose, prepare: Callable[[Simulation], object] | None, until: float | None
-    ) -> Iterator[tuple[Simulation, Recording | Aggregates]]:
-        """Make a run again on a worker, and let the block continue its simulation."""
-        with self._calling("reproduction" if purpose == "run" else purpose) as call:
-            result = _concluded(self._run(prepare, until)[0], call)
-            sim = cast("Simulation", call.last_run)
-            with self._surroundings():
-                yield sim, result if isinstance(result, Recording | Aggregates) else _kept_by(sim)
 
     @contextmanager
     def _calling(self, purpose: Purpose) -> Iterator[ModelCall]:
@@ -691,10 +727,18 @@ class FunctionModel:
 
     def undrained(
         self, seed: int, prepare: Callable[[Simulation], object], until: float | None
-    ) -> AbstractContextManager[tuple[Simulation, Recording | Aggregates]]:
-        """Make a changed run, by default of the usual length, and leave its open work as it is."""
-        end = self.source.until if until is None else until
-        return replace(self.source, seed=seed)._repeated("repeat", prepare, end)
+    ) -> Recording | Aggregates | None:
+        """Make a changed run, by default of the usual length, and leave its open work as it is.
+
+        Return ``None`` if only a drain phase can show whether a task's exception is handled.
+        """
+        source = replace(self.source, seed=seed)
+        with source._calling("repeat") as call:
+            result, _ = source._run(prepare, source.until if until is None else until)
+            result, sim = _concluded(result, call), cast("Simulation", call.last_run)
+            if sim._ending.has_unawaited_tasks:
+                return None
+            return result if isinstance(result, Recording | Aggregates) else _kept_by(sim)
 
 
 def _conclude_once(sim: Simulation) -> None:
@@ -724,16 +768,14 @@ def _concluded(result: Any, call: ModelCall) -> Any:
     return result
 
 
-def _drained(result: Any, sim: Simulation | None, rerun: Rerun) -> Any:
+def _drained(result: Any, sim: Simulation, permit: Permit) -> Any:
     """Return a result with what becomes of the suspect work and tasks of its simulation."""
-    if sim is None:
-        return result
     if isinstance(result, Recording | Aggregates):
-        return drained(sim, result, rerun.drain)
+        return drained(sim, result, permit)
     if not (isinstance(result, WithDefects) and sim._ending.has_unawaited_tasks):
         return result
     known = set(sim._ending.defects)
-    facts = drained(sim, _kept_by(sim), rerun.drain).facts
+    facts = drained(sim, _kept_by(sim), permit).facts
     withdrawn = known - set(sim._ending.defects)
     defects = tuple(defect for defect in result.defects if defect not in withdrawn)
     cautions = tuple(dict.fromkeys([*result.cautions, *facts.cautions]))

@@ -18,6 +18,7 @@ import simpy
 
 from foundation_lab.errors import InvalidRecording, SimulationFailed, warn
 from foundation_lab.experiments.models import stored
+from foundation_lab.experiments.models.carried_state import require_same_start
 from foundation_lab.experiments.models.dates import may_depend_on_the_date
 from foundation_lab.experiments.models.files import function_at, reference_in
 from foundation_lab.experiments.models.function import FunctionSource
@@ -30,6 +31,7 @@ from foundation_lab.recording.objectives.stored import applied_to
 from foundation_lab.recording.origin import made_by, model_of, obstacle_to_redeclaring
 from foundation_lab.recording.recording import Recording
 from foundation_lab.scenario.inline import is_inline
+from foundation_lab.simulation.concurrency.turns import turn
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.simulation.overrides import warn_of_ignored_overrides
 from foundation_lab.units.model_time import TimeUnit, checked_unit, from_seconds, is_scaled
@@ -100,6 +102,7 @@ def source_of(
     objectives = applied_to(given.facts) if isinstance(given, Recording) else ()
     if isinstance(recorded, FunctionSource):
         warn_of_edits(recorded)
+        require_same_start(cast("Recording", given))
         unit = unit or cast("Recording", given).facts.time_unit
         source = recorded.on_clock(until, unit).changed(overrides, None, seed, keep)
         source.warn_if_redefined()
@@ -225,19 +228,29 @@ def with_function(run: Any, model: ModelFunction, overrides: Overrides = ()) -> 
     return stored.joined(opened(run), function_of(model), arguments_in(overrides))
 
 
-def repeatable(recording: Recording) -> Repeatable:
+def model_to_repeat(recording: Recording) -> Repeatable:
     """Return the model of a recording; unlike `model_of`, also the scenario of a stored one.
 
-    A run that has read the date is repeated once, which warns if its repeats cannot equal it.
+    A run that has read the date is repeated once if it may be, which warns if its repeats cannot
+    equal it.
 
     Raises:
         InvalidRecording: The model is not known; the message says why, and gives a remedy.
     """
     model = _recorded_model(recording)
     if isinstance(model, FunctionSource) and may_depend_on_the_date(model):
-        with suppress(SimulationFailed):  # the caller's own repeat reports that
-            model.repeat(is_muted=True)
+        with turn(), suppress(SimulationFailed):  # the caller's own repeat reports that
+            permission = model.permission_to_repeat()
+            if permission.obstacle is None:
+                with permission.without_trace():
+                    model.repeat(is_muted=True)
     return model
+
+
+def obstacle_to_unasked_rerun(recording: Recording) -> str | None:
+    """Return why the model of a recording runs again only on request, as a clause."""
+    model = model_of(recording)
+    return model.permission_to_repeat().obstacle if isinstance(model, FunctionSource) else None
 
 
 def warn_of_edits(model: Repeatable) -> None:

@@ -1,17 +1,18 @@
 """Hashes each named part of a model separately, so that a warning can say what was edited.
 
 This happens before and after individual runs, so it must be quick and free of side effects. Unlike
-`fingerprint`, it imports nothing, samples long collections, and skips caches, simulations and runs.
+`fingerprint`, it imports nothing, samples long collections, and skips simulations and runs.
 """
 
 from __future__ import annotations
 
+import gc
 import pickle
 import sys
 from collections import Counter, OrderedDict, defaultdict, deque
 from functools import lru_cache, partial
-from itertools import islice
-from types import CodeType, FunctionType, MethodType, SimpleNamespace
+from itertools import count, islice
+from types import CodeType, FunctionType, GeneratorType, MethodType, SimpleNamespace
 from typing import Any, Final, NamedTuple
 
 from foundation_lab._user_code.bytecode import (
@@ -22,8 +23,10 @@ from foundation_lab._user_code.bytecode import (
 )
 from foundation_lab._user_code.own_code import PRODUCT
 from foundation_lab.errors import ignoring_warnings
+from foundation_lab.experiments.containment import MARK
 from foundation_lab.experiments.reuse.caches import CACHED_FUNCTION
 from foundation_lab.experiments.reuse.fingerprint import (
+    _PLAIN,
     Variable,
     _content,
     _Graph,
@@ -33,6 +36,7 @@ from foundation_lab.experiments.reuse.fingerprint import (
 )
 
 _DICTS: Final = (dict, defaultdict, OrderedDict, Counter)
+_WITH_CONTENTS: Final = (CACHED_FUNCTION, GeneratorType, count)
 _APPENDING_METHODS: Final = frozenset(
     {"append", "appendleft", "extend", "add", "setdefault", "write"}
 )
@@ -43,6 +47,9 @@ _RUN_STATE_MODULES: Final = tuple(
 _HELD: Final = " (held)"
 """Marks a function or class to which the model has a direct reference. The model keeps using it
 even if its name is bound to a new definition."""
+
+CONTENTS: Final = " (contents)"
+"""Ends the path of what a log or a cache holds. That is state, whoever has changed it."""
 
 _MOST_ITEMS: Final = 1000
 """About this many items of a longer collection are hashed, which takes a few milliseconds."""
@@ -58,11 +65,11 @@ class Part(NamedTuple):
     path: tuple[str, ...] = ()
 
     def __str__(self) -> str:
-        return self.variable.removesuffix(_HELD) + "".join(self.path)
+        return self.variable.removesuffix(_HELD) + "".join(self.path).removesuffix(CONTENTS)
 
 
 def digests_of_parts(function: Any, arguments: dict[str, Any]) -> dict[Part, bytes]:
-    """Return the digest of each part of a model, but not of collections to which its code adds."""
+    """Return the digest of each part of a model."""
     graph = _Graph(package_of(function))
     hasher = _PartHasher(graph)
     with ignoring_warnings():  # some objects warn when they are pickled
@@ -103,6 +110,8 @@ class _PartHasher(_Hasher):
         outline, members = self._divided(value) if len(around) < _MOST_LEVELS else (value, {})
         if id(value) not in self._filled:
             self.digests[part] = self.digest(outline)
+        if id(value) in self._filled or type(value) in _WITH_CONTENTS:
+            self.digests[Part(part.variable, (*part.path, CONTENTS))] = _digest_of_contents(value)
         for name, member in members.items():
             self.divide(Part(part.variable, (*part.path, name)), member, (*around, id(value)))
 
@@ -122,7 +131,8 @@ class _PartHasher(_Hasher):
             # A dict or a list among them may be a cache, which must not hide edits of the code.
             mutable = [each for each in defaults if type(each).__hash__ is None]
             fixed = [each for each in defaults if type(each).__hash__ is not None]
-            return [value.__code__, fixed], closure_of(value) | vars(value) | {"defaults": mutable}
+            attributes = {name: each for name, each in vars(value).items() if name != MARK}
+            return [value.__code__, fixed], closure_of(value) | attributes | {"defaults": mutable}
         if kind is partial:
             return value.args, {"func": value.func, **value.keywords}
         if kind is MethodType:
@@ -174,6 +184,17 @@ class _PartHasher(_Hasher):
             items = value.items() if kind in _DICTS else value
             value = [len(value), *islice(items, 0, None, len(value) // _MOST_ITEMS)]
         return super()._digest_of_object(value)
+
+
+def _digest_of_contents(value: Any) -> bytes:
+    """Return a digest that changes if anything is added or replaced, valid within a process."""
+    if type(value) is count:
+        return repr(value).encode()
+    held = gc.get_referents(value)  # of a cache with a limit or a generator, all that it holds
+    # An address may be used again, so numbers and texts count by value.
+    ends = (each if type(each) in _PLAIN else id(each) for each in held[-10 * _MOST_ITEMS :])
+    size = value.cache_info().currsize if type(value) is CACHED_FUNCTION else len(held)
+    return repr((size, hash(tuple(ends)))).encode()
 
 
 def _is_name(key: object) -> bool:

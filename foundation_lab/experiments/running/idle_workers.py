@@ -20,7 +20,7 @@ IDLE_SECONDS: Final = 300
 """An idle worker exits after this time, to free its memory."""
 
 MAX_IDLE: Final = (os.cpu_count() or 1) + 4
-"""Enough for one sweep on all cores, the drain phase, and a few workers from earlier models."""
+"""Enough for one sweep on all cores, and a few workers from earlier models."""
 
 _idle: Final[dict[int, dict[Process, object]]] = defaultdict(dict)
 """The idle workers and their keys, by parent process id, because a fork must not use them."""

@@ -10,15 +10,13 @@ for those variables.
 from __future__ import annotations
 
 import importlib
-import math
 import os
 import pickle
 import sys
-import time
 from contextlib import ExitStack, contextmanager, nullcontext, suppress
 from dataclasses import dataclass, field
 from functools import lru_cache
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from foundation_lab.experiments.reuse.caches import CACHED_FUNCTION
 from foundation_lab.experiments.reuse.fingerprint import (
@@ -38,29 +36,16 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Mapping
 
     from foundation_lab.experiments.outcome import Outcome
-    from foundation_lab.experiments.reuse.fingerprint import Fingerprint, State
+    from foundation_lab.experiments.reuse.fingerprint import Fingerprint
     from foundation_lab.experiments.reuse.inputs import Input
-
-CHECK_PERIOD: Final = 20
-"""The CPU time between two checks of a large variable, in multiples of their duration: 5 %."""
-
-QUICK_CHECK: Final = 0.001
-"""A variable that takes fewer CPU seconds to check is checked after every run."""
 
 
 class Finished(NamedTuple):
-    """The outcome of a run, its inputs if they were watched, and its warnings in a worker.
-
-    Attributes:
-        changed: The module variables that it has left changed for the worker's next run.
-        is_checked: Whether all variables were checked for `changed`, including the large ones.
-    """
+    """The outcome of a run, its inputs if they were watched, and its warnings in a worker."""
 
     outcome: Outcome
     inputs: list[Input]
     warnings: tuple[worker_warnings.Forwarded, ...] = ()
-    changed: tuple[str, ...] = ()
-    is_checked: bool = True
 
 
 class Mismatch(NamedTuple):
@@ -86,7 +71,6 @@ class Shipment:
         package: The package that the fingerprint counted as the user's own.
         values: The pickled values of the variables that differed in a worker.
         watches_inputs: Whether to report the inputs of each run.
-        may_be_last: Whether this may be the last chance to check the worker's variables.
         product: The caller's digest of foundation-lab.
         event_classes: Those of a notebook or script, pickled; a model may refer to them by name.
     """
@@ -97,7 +81,6 @@ class Shipment:
     package: str | None
     values: bytes
     watches_inputs: bool
-    may_be_last: bool = False
     product: str = field(default_factory=product_digest)
     event_classes: tuple[bytes, ...] = field(default_factory=lambda: tuple(_event_classes()))
 
@@ -127,31 +110,7 @@ class Shipment:
                 return Mismatch(
                     f"get results from {_listing(different)} that differ from its cached values"
                 )
-            now = math.inf if self.may_be_last else time.process_time()
-            due = [each for each in visit.unchanged if visit.next_check.get(each, 0) <= now]
-            is_checked = len(due) == len(visit.unchanged)
-            changed = self._changed(visit, due)
-            return Finished(finished.outcome, finished.inputs, tuple(warnings), changed, is_checked)
-
-    def final_check(self) -> tuple[str, ...]:
-        """In a worker, return the variables that have changed since they were last checked."""
-        visit = _visit(self.experiment)
-        values = visit.values(self.values)
-        with _environment_with(self.expected.environment), _variables_with(values):
-            return self._changed(visit, list(visit.unchanged))
-
-    def _changed(self, visit: _Visit, variables: Iterable[Variable]) -> tuple[str, ...]:
-        """Return those variables that the worker's runs have changed; each is reported once."""
-        changed = []
-        for variable in variables:
-            began = time.process_time()
-            if state_of(variable, self.package) != visit.unchanged[variable]:
-                changed.append(str(variable))
-                del visit.unchanged[variable]
-            # Hashing a large table after each short run would multiply the time of a sweep.
-            if (seconds := time.process_time() - began) > QUICK_CHECK:
-                visit.next_check[variable] = began + CHECK_PERIOD * seconds
-        return tuple(changed)
+            return Finished(finished.outcome, finished.inputs, tuple(warnings))
 
     def _different_caches(self, visit: _Visit) -> frozenset[Variable]:
         """Return the cached functions that gave a run other results than the caller has kept."""
@@ -177,9 +136,7 @@ class Shipment:
                 continue
             # A copy of data is right, even if it has another layout in memory.
             is_copy = variable in sent and not expected.has_code
-            state = state_of(variable, self.package)
-            if is_copy or state.digest == expected.digest:
-                visit.unchanged[variable] = state
+            if is_copy or state_of(variable, self.package).digest == expected.digest:
                 visit.compared.add(variable)
             else:
                 different.add(variable)
@@ -218,8 +175,6 @@ class _Visit:
 
     def __init__(self) -> None:
         self.compared: set[Variable] = set()
-        self.unchanged: dict[Variable, State] = {}
-        self.next_check: dict[Variable, float] = {}
         self.compared_calls: set[tuple[Variable, bytes]] = set()
         self.watch = Watch()
         self.values = lru_cache(maxsize=1)(pickle.loads)

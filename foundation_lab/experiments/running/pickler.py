@@ -30,10 +30,6 @@ def pickled(value: object) -> bytes:
 class Pickler(cloudpickle.Pickler):  # type: ignore[misc]
     """Pickles by value whatever a worker cannot import."""
 
-    def copies(self, module: str) -> bool:
-        """Return whether the definitions of a module are sent by value."""
-        return module == "__main__"
-
     def reducer_override(self, value: Any) -> Any:  # noqa: PLR0911  (one for each kind)
         """Return how to rebuild a value, as ``__reduce__`` does."""
         # `random.seed` in a worker would not seed a copy of the caller's generator.
@@ -41,7 +37,7 @@ class Pickler(cloudpickle.Pickler):  # type: ignore[misc]
             return _imported, tuple(variable)
         if isinstance(value, CACHED_FUNCTION) and not self._is_importable(value):
             return _with_cache, (value.__wrapped__, value.cache_parameters())
-        if type(value) is ModuleType and (self.copies(value.__name__) or _is_displaced(value)):
+        if type(value) is ModuleType and (value.__name__ == "__main__" or _is_displaced(value)):
             # cloudpickle makes this dict the globals of the module's functions.
             shared = self.globals_ref.setdefault(id(vars(value)), {})
             state = {name: each for name, each in vars(value).items() if name != "__builtins__"}
@@ -61,7 +57,7 @@ class Pickler(cloudpickle.Pickler):  # type: ignore[misc]
 
     def _is_importable(self, definition: Any) -> bool:
         home = Variable(str(definition.__module__), getattr(definition, "__qualname__", ""))
-        return not self.copies(home.module) and home.value() is definition
+        return home.module != "__main__" and home.value() is definition
 
 
 def _submodules(function: FunctionType) -> list[str]:

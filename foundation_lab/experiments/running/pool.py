@@ -141,7 +141,6 @@ class _Submission(NamedTuple):
     task: Task
     executor: Any
     sent: frozenset[Variable]
-    shipment: Shipment
 
 
 class Pool:
@@ -173,7 +172,6 @@ class Pool:
         self._done: SimpleQueue[Future[bytes]] = SimpleQueue()
         self._idle_workers: list[Process] = []
         self._reused_workers: set[Process] = set()
-        self._unchecked_workers: dict[Process, Shipment] = {}
         self._code = code
         self._seconds_here = 0.0
         self._variables_to_send: frozenset[Variable] = frozenset()
@@ -194,13 +192,6 @@ class Pool:
             else:
                 yield from self._wait()
             raise_discarded_interrupt()
-
-    def final_check(self) -> Iterator[str]:
-        """Yield the changed module variables that local workers skipped after their last run."""
-        for process in self._idle_workers:
-            if (shipment := self._unchecked_workers.pop(process, None)) is not None:
-                with suppress(ChildProcessError):
-                    yield from process.call(shipment.final_check)
 
     def close(self) -> None:
         """Cancel unfinished runs and release the local workers; the user's executor stays open."""
@@ -255,7 +246,7 @@ class Pool:
         except Exception as error:  # noqa: BLE001  (each executor has exceptions of its own)
             future = Future()  # the executor was closed
             future.set_exception(BrokenExecutor(error))
-        self._running[future] = _Submission(task, executor, self._variables_to_send, shipment)
+        self._running[future] = _Submission(task, executor, self._variables_to_send)
         future.add_done_callback(self._done.put)
 
     def _shipment(self, job: Job) -> Shipment:
@@ -269,9 +260,6 @@ class Pool:
             self._values,
             watches_inputs=self._watch is not None
             or (job.volume == math.inf and self._executor is None),
-            # We cannot address an executor's workers for a `final_check`.
-            may_be_last=self._executor is not None
-            and len(self._waiting) < (self._workers or self._cores),
         )
 
     def _local_worker(self) -> Process:
@@ -323,10 +311,6 @@ class Pool:
         if submission.executor is self._users_executor:
             self._compare_inputs(answer.inputs)
             return answer
-        if answer.is_checked:
-            self._unchecked_workers.pop(submission.executor, None)
-        else:
-            self._unchecked_workers[submission.executor] = submission.shipment
         if any(each.kind in {"file", "folder", "unchecked"} for each in answer.inputs):
             self._key = None  # any library in the worker may have cached what it read
         return answer

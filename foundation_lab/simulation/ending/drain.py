@@ -7,20 +7,22 @@ as nothing is suspect. A failed task may be awaited later still, so the workload
 which makes it cheap to wait for that.
 
 The run's result is captured beforehand, and only the verdicts are added to it. They are decided in
-`recording.work.follower`. A user's model code is never continued in the calling process; see
-`experiments.drain`.
+`recording.work.follower`. A model function is continued only with a `Permit`; see
+`experiments.containment`.
 """
 
 from __future__ import annotations
 
+from contextlib import nullcontext, suppress
 from copy import copy
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar
+from signal import SIGINT
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias, TypeVar
 
 import msgspec
 
 from foundation_lab.errors import ignoring_warnings
-from foundation_lab.output.reservation import at_first_interrupt, whole_or_interrupted
+from foundation_lab.output.reservation import at_first_interrupt, interrupts
 from foundation_lab.recording.aggregates.aggregates import Aggregates
 from foundation_lab.recording.aggregates.followed import condensed
 from foundation_lab.recording.work.estimates import NEEDS_FUNCTION
@@ -29,7 +31,10 @@ from foundation_lab.recording.work.from_aggregates import MESSAGES, REQUESTS
 from foundation_lab.recording.work.sequels import Sequels
 from foundation_lab.recording.work.suspects import bystanders_in, suspects_in
 from foundation_lab.simulation.ending.model_call import current_call
+from foundation_lab.simulation.ending.watchdog import Watchdog
+from foundation_lab.simulation.kernel.run_loop import PROGRESS_EVERY
 from foundation_lab.simulation.kernel.timer import Timer
+from foundation_lab.simulation.termination import close_all
 from foundation_lab.telemetry.application.ownership import Scope
 from foundation_lab.telemetry.events import fault
 from foundation_lab.telemetry.fault_kinds import traits_of
@@ -37,6 +42,7 @@ from foundation_lab.units.instants import passed, reached
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
+    from contextlib import AbstractContextManager
 
     from foundation_lab.recording.followed_work import Estimate, FollowedWork
     from foundation_lab.recording.recording import Recording
@@ -67,6 +73,10 @@ A load that ramps up steadily from zero needs a factor of 8. A model that needs 
 _FEWEST_STEPS: Final = 10_000
 """The steps that are allowed however short the run was. They take a few milliseconds."""
 
+_OVERRUN: Final = 4
+_FEWEST_STEPS_TO_CREEP: Final = 2_000_000
+"""Between two checks, the step limit may be exceeded by this factor and this many steps."""
+
 _FIRST_CHECK: Final = 0.001
 _CHECKS_PER_DOUBLING: Final = 8
 """The first check for completion is at 1/1000 of the run's length, and each next one 1/8 later."""
@@ -90,19 +100,21 @@ class DrainResult(NamedTuple):
     tasks_cut_short: str | None = None
 
 
-def drained(
-    sim: Simulation, run: _Run, elsewhere: Callable[[_Run], DrainResult] | None = None
-) -> _Run:
+Permit: TypeAlias = "Callable[[], AbstractContextManager[str | None]]"
+"""Makes a block that yields why the user's code may not run on, or else hides its traces."""
+
+
+def drained(sim: Simulation, run: _Run, permit: Permit | None = None) -> _Run:
     """Drain a run if necessary, and return its result with the verdicts added.
 
-    Args:
-        sim: The simulation, whose ending must already be concluded.
-        run: The recording or aggregates of the run. This object is not modified.
-        elsewhere: A function that drains the run without using `sim`. If it is omitted, `sim` is
-            continued and cannot be used afterwards.
+    Ctrl-C ends the drain phase, and the work then counts as not followed. A caller that needs whole
+    results must use `whole_or_interrupted`.
 
-    Raises:
-        KeyboardInterrupt: Ctrl-C was pressed during the drain phase.
+    Args:
+        sim: The simulation, whose ending must already be concluded. Once it has been continued, it
+            cannot be used any more.
+        run: The recording or aggregates of the run. This object is not modified.
+        permit: Required if the simulation runs the user's code.
     """
     facts, ending = run.facts, sim._ending
     is_of_the_end = (len(run), facts.until) == (sim.recorder.rows, sim.now)
@@ -114,7 +126,7 @@ def drained(
     if sim.stopped or sim.failure is not None or sim.telemetry.pauses:
         result = DrainResult(failure="the simulation was stopped, or its recording was paused")
     else:
-        result = elsewhere(run) if elsewhere else drain(sim, run, suspects)
+        result = _drain(sim, run, suspects, permit)
     guesses = tuple(suspect.estimate(result.failure) for suspect in suspects if result.failure)
     withdrawn = ending.withdraw(result.awaited)
     reason = result.failure or result.tasks_cut_short
@@ -136,22 +148,49 @@ def drained(
     return run
 
 
-def drain(sim: Simulation, run: Recording | Aggregates, suspects: Sequence[Suspect]) -> DrainResult:
+def _drain(
+    sim: Simulation, run: Recording | Aggregates, suspects: Sequence[Suspect], permit: Permit | None
+) -> DrainResult:
     """Continue a simulation, and return what happens to its suspect work and failed tasks."""
-    sim._ending.is_drained = True
-    phase, reason = _DrainPhase(sim, run, suspects), "stopped or grew too fast"
-    with (
-        whole_or_interrupted(),
-        at_first_interrupt(sim.stop),
-        Scope("model"),
-        ignoring_warnings(),
-        sim.telemetry._reopened(),
-    ):
-        try:
+    watchdog = Watchdog(sim)
+    with at_first_interrupt(watchdog.interrupt), permit() if permit else nullcontext() as obstacle:
+        if obstacle is not None:
+            return DrainResult(failure=obstacle)
+        sim._ending.is_drained = True
+        result = DrainResult(failure="the model's clock stood still after the end of the run")
+        with Scope("model"), ignoring_warnings(), sim.telemetry._reopened(), watchdog:
+            try:
+                result = _observed(_DrainPhase(sim, run, suspects), watchdog) or result
+            finally:
+                watchdog.start_over()
+                if permit is not None:  # before its variables are put back
+                    close_all(sim)
+        with suppress(Exception):  # the run shares the recorder, whose pending rows hold processes
+            sim.recorder.flush()
+    return DrainResult(failure="Ctrl-C interrupted that") if watchdog.is_interrupted else result
+
+
+def _observed(phase: _DrainPhase, watchdog: Watchdog) -> DrainResult | None:
+    """Run a drain phase and return its result, unless it was halted."""
+    reason = "stopped or grew too fast"
+    try:
+        if not watchdog.is_interrupted:
             phase.run()
-        except (Exception, SystemExit) as error:  # noqa: BLE001  (its data may end with the run)
-            reason = f"raised {type(error).__name__}"
+    except BaseException as error:  # the model's data may end with the run
+        if type(error) is KeyboardInterrupt:  # a second Ctrl-C, which also ends a blocking call
+            interrupts.append(SIGINT)
+            watchdog.interrupt()
+        elif not _is_of_the_model(error):
+            raise
+        reason = f"raised {type(error).__name__}"
+    if watchdog.has_halted:
+        return None
     return phase.result(f"the model {reason} after the end of the run")
+
+
+def _is_of_the_model(error: BaseException) -> bool:
+    """Return whether an exception is not one that ends the whole program or test."""
+    return isinstance(error, Exception | SystemExit) or type(error).__name__ == "CancelledError"
 
 
 class _DrainPhase:
@@ -175,6 +214,7 @@ class _DrainPhase:
         }
         self._steps_of_run = self._steps()
         self._last_step = self._steps_of_run * (1 + _STEPS_WITH_ARRIVALS) + _FEWEST_STEPS
+        self._steps_taken = 0
         self._is_following = True
         self._age_of_cleared_fault = 0.0
 
@@ -188,7 +228,7 @@ class _DrainPhase:
         self._sim.faults.admit_no_new()  # later faults say nothing about the run
         # One run with timers is cheaper than many runs, each of which may collect garbage.
         Timer(self._sim, self._end + _FIRST_CHECK * self._length, self._check)
-        self._sim.run()
+        self._sim.run(progress=self._limit_steps)
 
     def result(self, reason: str) -> DrainResult:
         """Return the result. `reason` explains the work that was not followed to the end."""
@@ -216,14 +256,23 @@ class _DrainPhase:
             results = (follower.result_of_bystander(now) for follower in self._bystanders)
             followed += (each for each in results if each.journeys)
         # With the workloads stopped, a task that is not awaited within the limits never will be.
-        is_late = sim.now - self._end > _LONGEST_DRAIN * self._length
-        has_waited = not self._is_following and (is_late or self._steps() > self._last_step)
+        has_waited = not self._is_following and self._is_exhausted()
         found = DrainResult(tuple(followed), tuple(estimates), sim._ending.awaited_tasks())
         return found if has_waited else found._replace(tasks_cut_short=reason)
 
     def _steps(self) -> int:
         """Return a measure of the effort so far: timers set plus events emitted."""
         return next(self._sim._eid) + self._sim.telemetry.sequence
+
+    def _is_exhausted(self) -> bool:
+        is_late = self._sim.now - self._end > _LONGEST_DRAIN * self._length
+        return self._steps() > self._last_step or is_late
+
+    def _limit_steps(self, _now: float) -> None:
+        """Stop a model whose clock creeps, so that it would never reach the next `_check`."""
+        self._steps_taken += PROGRESS_EVERY
+        if self._steps_taken > _OVERRUN * self._last_step + _FEWEST_STEPS_TO_CREEP:
+            self._sim.stop()
 
     def _check(self) -> None:
         sim, ahead = self._sim, self._sim.now - self._end
@@ -233,8 +282,7 @@ class _DrainPhase:
             not all(follower.is_done for follower in self._suspects)
             or any(follower.has_pending_sequels for follower in self._bystanders)
         )
-        is_exhausted = self._steps() > self._last_step or ahead > _LONGEST_DRAIN * self._length
-        if is_exhausted or not (has_open_work or sim._ending.has_unawaited_tasks):
+        if self._is_exhausted() or not (has_open_work or sim._ending.has_unawaited_tasks):
             sim.stop()
             return
         next_check = sim.now + max(ahead / _CHECKS_PER_DOUBLING, _FIRST_CHECK * self._length)

@@ -8,6 +8,7 @@ None of this emits an event, so it does not change the digest of the run.
 from __future__ import annotations
 
 import math
+import time
 from collections import defaultdict
 from contextlib import nullcontext
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol
@@ -66,6 +67,7 @@ class Ending:
         rules: The number of events that tested each monitored rule; ``None`` if it forbids events.
         unsent: The callbacks that send the pending alerts of each open watch.
         defects: The defects that `conclude` has found.
+        cpu_time_at_start: The CPU time of the process when the simulation was created.
         is_drained: Whether the simulation has been drained; see `drain`.
         is_interrupted: Whether Ctrl-C ended its latest run.
         is_silent: Whether alert notifications are disabled for every run of this simulation.
@@ -80,6 +82,7 @@ class Ending:
         self.rules: dict[str, int | None] = {}
         self.unsent: list[Callable[[], None]] = []
         self.defects: tuple[Defect, ...] = ()
+        self.cpu_time_at_start = time.process_time()
         self.is_drained = False
         self.is_interrupted = False
         self.is_silent = not may_notify()  # for good, since the model may run it in another thread

@@ -36,7 +36,7 @@ from foundation_lab.telemetry.real_threads import (
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-Kind = Literal["turn", "model", "simulation", "simpy", "application"]
+Kind = Literal["turn", "model", "simulation", "simpy", "application", "quiet"]
 
 _OPEN: Final[list[Scope]] = []
 """The open scopes of all threads, the newest last."""

@@ -65,7 +65,8 @@ def test_sweep_changes_neither_the_caller_nor_the_next_model():
         stock[0, "count"] -= 10
         return stock.item()
 
-    assert values(day, seeds=4) == [90] * 4
+    with pytest.warns(RuntimeWarning, match="stock"):
+        assert values(day, seeds=4) == [90] * 4
     assert (stock.item(), logging.root.manager.disable) == (100, 0)
     assert values(lambda seed: decimal.getcontext().prec) == [decimal.getcontext().prec] == [28]
 
@@ -121,11 +122,12 @@ def test_edited_module_never_runs_stale(imported):
         assert values(module.model) == [22]
 
 
-def test_module_state_gives_a_warning_and_does_not_reach_the_next_sweep(imported):
+def test_module_state_is_refused_and_does_not_reach_the_next_sweep(imported):
     module = imported("RUNS = 0\ndef model(seed):\n global RUNS\n RUNS += 1\n return RUNS")
     assert values(module.model) == [1]
-    with pytest.warns(RuntimeWarning, match="warm_model.RUNS"):
-        assert values(module.model, seeds=2) == [1, 2]
+    with pytest.raises(ValueError, match=r"warm_model\.RUNS"):
+        values(module.model, seeds=2)
+    assert values(module.model) == [1]
 
 
 @pytest.mark.parametrize("cache", ["functools.cache", "cachetools.cached({})"])

@@ -7,7 +7,6 @@ from pathlib import Path
 import pytest
 
 from foundation_lab import lab
-from foundation_lab.experiments.drain import rerun
 from foundation_lab.experiments.running import idle_workers
 from foundation_lab.experiments.running.import_path import ImportPath
 
@@ -16,16 +15,6 @@ pytestmark = pytest.mark.usefixtures("one_worker_process")
 WHERE = (
     "import os, sys\ndef model(seed): return f'{os.getpid()} {sys._getframe().f_code.co_filename}'"
 )
-LONG_JOB = """
-import foundation_lab as fl
-__import__(__name__ + "_plugin")
-
-def model():
-    __import__(__name__ + "_plugin")  # the model is sent as a copy, but not this module
-    sim = fl.Simulation(seed=1)
-    fl.Workload(sim, "exports", fl.timestamps([50]), lambda: sim.sleep(90))
-    return sim
-"""
 
 
 @pytest.fixture
@@ -71,14 +60,6 @@ def test_worker_is_started_and_reused_after_chdir(load, tmp_path, file):
 def test_worker_is_not_reused_for_a_copy_in_another_folder(load, tmp_path):
     for folder in ("old", "new"):
         assert worker_and_file(load(folder, "moved.py"))[1].parent == tmp_path / folder
-
-
-def test_drain_phase_finds_the_model_with_a_worker_of_an_earlier_one(load, monkeypatch):
-    for name in ("moved_first", "moved_second"):
-        load(name, f"{name}_plugin.py")
-        run = lab.run(load(name, f"{name}.py", LONG_JOB).model, until=100)
-        assert run.facts.followed
-        monkeypatch.setattr(rerun, "Process", pytest.fail)
 
 
 def test_modules_on_the_path_and_installed_ones_are_not_listed(load, tmp_path):

@@ -41,6 +41,7 @@ from tests.experiments.reruns.models import clinic
 from tests.platforms import needs, not_on_windows
 
 
+@lab.repeatable
 def shop(seed, tally=None, slots=1, row_limit=None):
     if tally is not None:
         with Path(tally).open("ab") as file:
@@ -51,10 +52,12 @@ def shop(seed, tally=None, slots=1, row_limit=None):
     return sim
 
 
+@lab.repeatable
 def spilled(seed, tally):
     return shop(seed, tally, row_limit=300)
 
 
+@lab.repeatable
 def in_minutes(seed, tally):
     shop(seed, tally)
     with lab.record(time_unit="minutes") as runs:
@@ -62,11 +65,13 @@ def in_minutes(seed, tally):
     return runs[0]
 
 
+@lab.repeatable
 def as_lists(seed, tally):
     requests = lab.finish(shop(seed, tally), 8).requests
     return {"time": requests["time"], "duration": requests["duration"], "count": len(requests)}
 
 
+@lab.repeatable
 def with_local_event(seed, tally):
     class Packed(Event, frozen=True):
         event_name: ClassVar[str] = "kept_runs.parcel.packed"
@@ -81,6 +86,7 @@ def with_local_event(seed, tally):
     return sim
 
 
+@lab.repeatable
 def with_declared_failures(seed, tally):
     run = lab.finish(with_local_event(seed, tally), 8)
     return run.with_failures(pl.col("weight") > 2)

@@ -8,14 +8,13 @@ import threading
 from concurrent.futures import Executor, Future
 from contextlib import chdir
 from dataclasses import replace
-from itertools import count
 from pathlib import Path
 from unittest import mock
 
 import pytest
 
 from foundation_lab import lab
-from foundation_lab.experiments.running import idle_workers, model_transfer, pool
+from foundation_lab.experiments.running import idle_workers, pool
 from tests.experiments.models import sweep_here
 
 SHOP = """
@@ -83,45 +82,21 @@ def test_worker_gets_what_the_caller_has_set_and_does_not_keep_it(module, change
 
 def test_unchanged_module_needs_no_second_attempt(module):
     shop, executor = module(SHOP), OtherProcess()
-    with pytest.warns(RuntimeWarning, match="Customer.count"):
-        assert values(shop.counting, {"x": [1, 2]}, executor=executor) == [1, 1, 2, 2]
+    assert values(shop.counting, {"x": [1, 2]}, executor=executor) == [1, 1, 2, 2]
     assert (executor.given, executor.module.Customer.count) == (4, 4)
 
 
 FLEET = """
-HOSTS = {{number: [number] for number in range({size})}}
-def model(seed, load):
-    HOSTS[0] = [load]
-    return seed
+HOSTS = ["a", "b", "c"]
+def model(seed):
+    return len(HOSTS and HOSTS.pop())
 """
 
 
-def test_change_that_a_later_run_undoes_is_reported(module, monkeypatch):
-    monkeypatch.setattr(model_transfer, "QUICK_CHECK", float("inf"))
-    model = module(FLEET.format(size=1)).model
-    with pytest.warns(RuntimeWarning, match="HOSTS"):
-        lab.sweep(
-            lambda seed: model(seed, int(seed == 2)),
-            seeds=[1, 2, 3],
-            executor=OtherProcess(),
-            workers=1,
-        )
-
-
 @pytest.mark.parametrize("executor", [OtherProcess, lambda: None], ids=["executor", "local"])
-def test_large_variable_is_checked_after_the_last_run(module, executor):
-    model = module(FLEET.format(size=2000)).model
-    with pytest.warns(RuntimeWarning, match="HOSTS"):
-        lab.sweep(model, {"load": [0, 1]}, seeds=1, workers=1, executor=executor())
-
-
-def test_large_variable_is_not_checked_after_every_run(module, monkeypatch):
-    monkeypatch.setattr(model_transfer, "CHECK_PERIOD", 1e9)
-    monkeypatch.setattr(model_transfer, "time", mock.Mock(process_time=count().__next__))
-    monkeypatch.setattr(model_transfer, "state_of", spy := mock.Mock(wraps=model_transfer.state_of))
-    model = module(FLEET.format(size=1)).model
-    lab.sweep(model, {"load": [0]}, seeds=8, workers=1, executor=OtherProcess())
-    assert [call.args[0].name for call in spy.mock_calls].count("HOSTS") < 8
+def test_state_that_builds_up_in_a_workers_module_is_refused(module, executor):
+    with pytest.raises(ValueError, match="HOSTS"):
+        lab.sweep(module(FLEET).model, seeds=4, workers=1, executor=executor())
 
 
 def test_module_that_is_imported_inside_a_function_has_the_callers_values(module):

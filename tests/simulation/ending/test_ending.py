@@ -23,7 +23,7 @@ from foundation_lab import (
 from foundation_lab.agents import AgentRegistry, Coordinator, MajorityVote, Network
 from foundation_lab.alerting import AlertRule, InMemoryNotifier, watch
 from foundation_lab.errors import ModelDefect, SimulationFailed
-from foundation_lab.experiments.models.source import repeatable, source_of
+from foundation_lab.experiments.models.source import model_to_repeat, source_of
 from foundation_lab.experiments.outcome import run_once
 from foundation_lab.simulation.ending.unstarted_calls import place_text
 from foundation_lab.testing import VacuousWait, always, eventually, leads_to, monitor, never
@@ -457,7 +457,7 @@ def test_run_sends_its_alerts_and_a_repeat_does_not() -> None:
     pager = Pager()
     run = lab.run(paged(pager), until=60)
     assert (len(pager.notifications), pager.flushes) == (1, 1)
-    repeatable(run).repeat(lambda sim: None)
+    model_to_repeat(run).repeat(lambda sim: None)
     assert (len(pager.notifications), pager.flushes) == (1, 1)
     lab.run(run, notify=True)
     assert (len(pager.notifications), pager.flushes) == (2, 2)
@@ -569,7 +569,7 @@ def test_repeat_of_a_function_that_calls_run_itself_pages_nobody() -> None:
     pager = Pager()
     run = lab.run(lambda: lab.run(paged(pager), until=31))
     assert (len(pager.notifications), pager.flushes) == (1, 1)
-    repeatable(run).repeat(is_muted=True)
+    model_to_repeat(run).repeat(is_muted=True)
     assert (len(pager.notifications), pager.flushes) == (1, 1)
 
 

@@ -71,10 +71,8 @@ def drawn(models: Models, dice: Dice, plan: Plan, until: float | None, seed: int
     def run() -> Any:
         if not isinstance(model, FunctionModel):
             return model.run(seed, prepare=striker.prepare)
-        with model.undrained(seed, striker.prepare, until) as (sim, result):
-            if not sim._ending.has_unawaited_tasks:
-                return result
-        # Only draining shows whether the model would still have handled a task's exception.
+        if (result := model.undrained(seed, striker.prepare, until)) is not None:
+            return result
         return models.of(Probe(tuple(striker.faults), seed), ()).run(seed)
 
     return _judged(models, run, striker.faults, striker.sent)

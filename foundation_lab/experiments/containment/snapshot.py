@@ -1,0 +1,395 @@
+"""Copies the data that a model can reach, and puts it back.
+
+Each object is copied shallowly and restored in place, so all references to it stay valid. That
+needs a `_Keeper` for every place in which the object has state. An object with state that no keeper
+covers, such as the position of a generator, cannot be put back.
+
+The exception is an `itertools.count` in a variable, which is how most models number their orders.
+It cannot be wound back either, so the variable holds a copy of it for as long as the block lasts.
+"""
+
+# ruff: noqa: TID251  (the user's generators are copied, and nothing is drawn)
+from __future__ import annotations
+
+import gc
+import pickle
+import random
+import re
+from collections import OrderedDict, defaultdict, deque
+from contextlib import suppress
+from functools import partial
+from itertools import count
+from operator import attrgetter, eq, is_, itemgetter, methodcaller
+from types import (
+    BuiltinFunctionType,
+    CellType,
+    FunctionType,
+    GenericAlias,
+    MappingProxyType,
+    MemberDescriptorType,
+    MethodType,
+    MethodWrapperType,
+    ModuleType,
+    SimpleNamespace,
+    UnionType,
+)
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, Self
+from weakref import ref
+
+import numpy as np
+
+from foundation_lab.experiments.containment.reach import (
+    ATOMS,
+    HEAP_TYPE,
+    Reach,
+    Variable,
+    Way,
+    phrase_for,
+)
+from foundation_lab.experiments.reuse.caches import CACHED_FUNCTION
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator
+
+_IMMUTABLE_TYPE: Final = 1 << 8
+"""The flag of a compiled class whose attributes cannot be set."""
+
+_STATELESS: Final = frozenset(
+    {
+        *ATOMS,
+        *(object, tuple, frozenset, SimpleNamespace, MappingProxyType, GenericAlias, UnionType),
+        *(FunctionType, BuiltinFunctionType, MethodType, MethodWrapperType, CellType, ModuleType),
+        *(partial, property, staticmethod, classmethod, attrgetter, itemgetter, methodcaller, ref),
+        *(
+            type,
+            np.ufunc,
+            np.random.Generator,
+            type({}.keys()),
+            type({}.values()),
+            type({}.items()),
+        ),
+    }
+)
+"""Compiled classes whose state is fixed, or lies in a `__dict__` or in objects that they hold."""
+
+_STATELESS_BY_NAME: Final = re.compile(
+    r"\w+_descriptor|_tuplegetter|_ArrayFunctionDispatcher|cython_function_or_method"
+    r"|Struct|_StructMixin|StructMeta|Factory|Generic"
+)
+"""The same for classes that have no public name, or none in every version."""
+
+
+class Snapshot:
+    """A copy of the data in a reach. Leaving a ``with`` block puts it back.
+
+    Args:
+        reach: What code can reach.
+        visible: What the user can still see afterwards, if that is less. Other objects are ignored.
+
+    Attributes:
+        unrestorable: A phrase for each object that cannot be put back.
+    """
+
+    def __init__(self, reach: Reach, visible: Reach | None = None) -> None:
+        self.unrestorable: set[str] = set()
+        self._copies: list[_Copy] = []
+        self._counters: list[tuple[Variable, count[int], str]] = []
+        self._add_variables(reach)
+        visible = visible or reach
+        ids = visible.ids | {id(_value_of(each)) for each in visible.counters.values()}
+        names = {id(each): way for way, batch in visible.objects for each in batch}
+        for way, batch in reach.objects:
+            if seen := [each for each in batch if id(each) in ids]:
+                self._add_objects(seen, names.get(id(seen[0]), way), reach)
+        # The processes of a simulation cannot be wound back.
+        kept = visible.of_simulations
+        self.unrestorable.update(kept[place] for place in kept.keys() & reach.ids)
+        for name, cell in reach.set_cells.values():
+            if id(cell) in ids:
+                self._add(name, cell, _CELL)
+
+    def __enter__(self) -> Self:
+        self._lend_counters()
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self._put_back()
+
+    def rewind(self) -> None:
+        """Put the data back for a while, within the block of a later snapshot."""
+        self._put_back()
+        self._lend_counters()
+
+    @property
+    def has_generators(self) -> bool:
+        """Whether the data includes a random generator."""
+        return any(copy.keeper in _OF_GENERATORS for copy in self._copies)
+
+    def drawn_from(self) -> set[str]:
+        """Return the names of the variables whose random generators have changed since."""
+        copies = (copy for copy in self._copies if copy.keeper in _OF_GENERATORS)
+        return {copy.name for copy in copies if copy.has_changed()}
+
+    def shared_with(self, other: Reach) -> set[str]:
+        """Return the names of the variables whose data other code can reach too."""
+        places = {*other.ids, *other.classes, *other.variables}
+        return {copy.name for copy in self._copies if copy.place in places}
+
+    def _add_variables(self, reach: Reach) -> None:
+        for place, variable in (reach.set_variables | reach.counters).items():
+            self._add_variable(variable, place[0] if isinstance(variable.owner, type) else place)
+        for variable in reach.counters.values():
+            counter = _value_of(variable)
+            if _arguments_of(repr(counter)) is None:
+                self.unrestorable.add(phrase_for(counter, Way(variable.name)))
+            else:
+                self._counters.append((variable, counter, repr(counter)))
+        for cls in reach.classes.values():
+            self._add_attributes(cls, reach)
+
+    def _add_attributes(self, owner: Any, reach: Reach) -> None:
+        """Add the attributes of a class, a function or a module that code may assign."""
+        if reach.set_attributes is None:
+            self._add(owner.__name__, owner, _NAMESPACE)
+            return
+        for name in reach.set_attributes:
+            # An attribute that does not exist yet is of no use to any other code.
+            place = id(owner) if name in vars(owner) else None
+            self._add_variable(Variable(owner, name), place)
+
+    def _add_variable(self, variable: Variable, place: object) -> None:
+        owner, name = variable
+        shown = name if isinstance(owner, dict) else f"{owner.__name__}.{name}"
+        self._copies.append(_Copy(shown, variable, _VARIABLE, _VARIABLE.read(variable), place))
+
+    def _add_objects(self, batch: list[Any], way: Way, reach: Reach) -> None:
+        kind = type(batch[0])
+        if kind is FunctionType or issubclass(kind, ModuleType):
+            for each in batch:
+                self._add_attributes(each, reach)
+        elif reach.understands(kind) and not issubclass(kind, type):
+            keepers = _keepers_of(kind)
+            for each in batch:
+                if keepers is None or not _is_restorable(each):
+                    self.unrestorable.add(phrase_for(each, Way(way.variable)))
+                    continue
+                for keeper in keepers:
+                    self._add(way.variable, each, keeper)
+
+    def _add(self, name: str, target: Any, keeper: _Keeper) -> None:
+        self._copies.append(_Copy(name, target, keeper, keeper.read(target), id(target)))
+
+    def _put_back(self) -> None:
+        for copy in self._copies:
+            if copy.has_changed():
+                copy.keeper.write(copy.target, copy.state)
+
+    def _lend_counters(self) -> None:
+        copies: dict[int, count[int]] = {}  # two variables may share one counter
+        for variable, counter, text in self._counters:
+            copy = copies.setdefault(id(counter), count(*_arguments_of(text) or ()))
+            _write_variable(variable, [copy])
+
+
+def _are_identical(new: list[Any], old: list[Any]) -> bool:
+    return len(new) == len(old) and all(map(is_, new, old))
+
+
+class _Keeper(NamedTuple):
+    """Reads and writes one part of an object's state, without calling any override of the user."""
+
+    read: Callable[[Any], Any]
+    write: Callable[[Any, Any], object]
+    is_same: Callable[[Any, Any], bool] = _are_identical
+
+
+class _Copy(NamedTuple):
+    """A part of an object's state, and the `place` by which `Reach` knows that object."""
+
+    name: str
+    target: Any
+    keeper: _Keeper
+    state: Any
+    place: object
+
+    def has_changed(self) -> bool:
+        return not self.keeper.is_same(self.keeper.read(self.target), self.state)
+
+
+def _keepers_of(kind: Any) -> list[_Keeper] | None:
+    """Return the keepers that cover all state of a class's instances, or ``None`` if none do."""
+    keepers = [_ATTRIBUTES] if kind.__dictoffset__ else []
+    for base in kind.__mro__:
+        if base in _OF_COMPILED_CLASSES:
+            return [*keepers, _OF_COMPILED_CLASSES[base]]
+        if _is_written_in_python(base):
+            keepers += _slots_of(base)
+        elif not _is_stateless(base):
+            return None
+    return keepers
+
+
+def _is_written_in_python(cls: type) -> bool:
+    has_compiled_constructor = type(vars(cls).get("__new__")) is BuiltinFunctionType
+    is_mutable = cls.__flags__ & HEAP_TYPE and not cls.__flags__ & _IMMUTABLE_TYPE
+    return bool(is_mutable) and not has_compiled_constructor
+
+
+def _is_stateless(cls: type) -> bool:
+    if cls in _STATELESS or cls is CACHED_FUNCTION or issubclass(cls, BaseException):
+        return True
+    return _STATELESS_BY_NAME.fullmatch(cls.__name__) is not None
+
+
+def _is_restorable(value: Any) -> bool:
+    if type(value) is CACHED_FUNCTION:  # without a limit, its results are in a plain dict
+        return value.cache_parameters()["maxsize"] is None
+    if isinstance(value, ref):  # its callback may have removed it from a weak container for good
+        return value.__callback__ is None
+    return not (type(value) is np.ndarray and value.dtype.hasobject)
+
+
+def _arguments_of(counter: str) -> list[int] | None:
+    """Return the arguments in the `repr` of a count of integers; 3.14 has no other way to them."""
+    found = re.fullmatch(r"count\((-?\d+)(?:, (-?\d+))?\)", counter)
+    return found and [int(number) for number in found.groups() if number]
+
+
+# -- Variables -------------------------------------------------------------------------------------
+
+
+def _value_of(variable: Variable) -> Any:
+    return _read_variable(variable)[0]
+
+
+def _read_variable(variable: Variable) -> list[Any]:
+    owner, name = variable
+    namespace = owner if isinstance(owner, dict) else vars(owner)
+    return [namespace[name]] if name in namespace else []
+
+
+def _write_variable(variable: Variable, old: list[Any]) -> None:
+    owner, name = variable
+    if isinstance(owner, type):
+        if old:
+            type.__setattr__(owner, name, *old)
+        else:
+            type.__delattr__(owner, name)
+        return
+    namespace = owner if isinstance(owner, dict) else vars(owner)
+    if old:
+        namespace[name] = old[0]
+    else:
+        del namespace[name]
+
+
+def _write_namespace(owner: Any, old: list[Any]) -> None:
+    members = dict(_pairs_in(old))
+    for name in vars(owner).keys() | members.keys():
+        variable, state = Variable(owner, name), [members[name]] if name in members else []
+        if not _are_identical(_read_variable(variable), state):
+            _write_variable(variable, state)
+
+
+def _write_cell(cell: CellType, old: list[Any]) -> None:
+    if old:
+        cell.cell_contents = old[0]
+    else:
+        del cell.cell_contents
+
+
+def _slots_of(cls: type) -> Iterator[_Keeper]:
+    for slot in vars(cls).values():
+        if type(slot) is MemberDescriptorType:
+            yield _Keeper(partial(_read_slot, slot), partial(_write_slot, slot))
+
+
+def _read_slot(slot: Any, owner: object) -> list[Any]:
+    with suppress(AttributeError):
+        return [slot.__get__(owner)]
+    return []
+
+
+def _write_slot(slot: Any, owner: object, old: list[Any]) -> None:
+    if old:
+        slot.__set__(owner, *old)
+    else:
+        slot.__delete__(owner)
+
+
+# -- Containers, arrays and random generators ------------------------------------------------------
+
+
+def _read_mapping(base: Any, mapping: Any) -> list[Any]:
+    return [*base.keys(mapping), *base.values(mapping)]
+
+
+def _write_mapping(base: Any, mapping: Any, old: list[Any]) -> None:
+    base.clear(mapping)
+    for key, value in _pairs_in(old):
+        base.__setitem__(mapping, key, value)
+
+
+def _pairs_in(keys_and_values: list[Any]) -> Iterator[tuple[Any, Any]]:
+    half = len(keys_and_values) // 2
+    return zip(keys_and_values[:half], keys_and_values[half:], strict=True)
+
+
+def _mapping(base: type) -> _Keeper:
+    return _Keeper(partial(_read_mapping, base), partial(_write_mapping, base))
+
+
+def _collection(base: Any, fill: Callable[[Any, Any], object]) -> _Keeper:
+    def write(collection: Any, old: list[Any]) -> None:
+        base.clear(collection)
+        fill(collection, old)
+
+    return _Keeper(lambda collection: list(base.__iter__(collection)), write)
+
+
+def _attributes_of(instance: object) -> Any:
+    return object.__getattribute__(instance, "__dict__")
+
+
+def _write_array(array: Any, old: bytes) -> None:
+    if array.flags.writeable:  # or else it is a view, and changes back with its base
+        np.copyto(array, np.frombuffer(old, array.dtype).reshape(array.shape))
+
+
+def _pickled(read: Callable[[Any], Any], write: Callable[[Any, Any], object]) -> _Keeper:
+    """Return the keeper of a state that holds arrays, which ``==`` cannot compare."""
+    return _Keeper(
+        lambda generator: pickle.dumps(read(generator)),
+        lambda generator, old: write(generator, pickle.loads(old)),  # noqa: S301  (made just above)
+        eq,
+    )
+
+
+_VARIABLE: Final = _Keeper(_read_variable, _write_variable)
+_CELL: Final = _Keeper(gc.get_referents, _write_cell)
+_NAMESPACE: Final = _Keeper(lambda owner: _read_mapping(dict, dict(vars(owner))), _write_namespace)
+_ATTRIBUTES: Final = _Keeper(
+    lambda instance: _read_mapping(dict, _attributes_of(instance)),
+    lambda instance, old: _write_mapping(dict, _attributes_of(instance), old),
+)
+
+_RANDOM: Final = _Keeper(random.Random.getstate, random.Random.setstate, eq)
+_RANDOM_STATE: Final = _pickled(
+    methodcaller("get_state", legacy=False), lambda generator, old: generator.set_state(old)
+)
+_BIT_GENERATOR: Final = _pickled(attrgetter("state"), lambda bits, old: setattr(bits, "state", old))
+_OF_GENERATORS: Final = (_RANDOM, _RANDOM_STATE, _BIT_GENERATOR)
+
+_OF_COMPILED_CLASSES: Final[dict[type, _Keeper]] = {
+    dict: _mapping(dict),
+    defaultdict: _mapping(dict),
+    OrderedDict: _mapping(OrderedDict),
+    list: _collection(list, list.extend),
+    deque: _collection(deque, deque.extend),
+    bytearray: _collection(bytearray, bytearray.extend),
+    set: _collection(set, set.update),
+    np.ndarray: _Keeper(np.ndarray.tobytes, _write_array, eq),
+    random.Random: _RANDOM,
+    np.random.RandomState: _RANDOM_STATE,
+    **dict.fromkeys(np.random.BitGenerator.__subclasses__(), _BIT_GENERATOR),
+}

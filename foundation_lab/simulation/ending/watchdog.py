@@ -1,0 +1,130 @@
+"""Ends a drain phase whose model spins at one instant, as a roster may after its last shift.
+
+A loop that never yields takes no steps, so no step limit can end it. A thread therefore watches the
+clock, and raises an exception in the model's thread if it stands still for too long. That works on
+every platform and in any thread, but not within one endless call of compiled code.
+
+The limit is an amount of work and not of time, so a slow or busy machine follows the same work as a
+fast one: it is in CPU time, and scales with the run's own cost and the speed of the interpreter.
+"""
+
+from __future__ import annotations
+
+import _thread
+import math
+import time
+from typing import TYPE_CHECKING, Final, Self
+
+from foundation_lab.simulation.patching.originals import (
+    acquire_really,
+    c_api,
+    new_lock,
+    start_thread,
+)
+from foundation_lab.telemetry.real_threads import RealLock, this_thread
+
+if TYPE_CHECKING:
+    from foundation_lab.simulation.engine import Simulation
+
+LOOK_INTERVAL: Final = 0.1
+"""The real seconds between two looks at the clock."""
+
+LONGEST_IN_LOOPS: Final = 600_000_000
+"""An instant may take as long as so many turns of an empty loop, which is 5 to 10 seconds."""
+
+LONGEST_IN_RUNS: Final = 25
+"""It may also take this multiple of the whole run's CPU time."""
+
+_WEIGHT_OF_WAITING: Final = 0.1
+"""Real time counts this much as well, since a loop that polls and sleeps takes hardly any CPU."""
+
+_GRACE: Final = 0.5
+"""The seconds in which an instant may end by itself after Ctrl-C, or after it was halted."""
+
+_SAMPLE_OF_LOOPS: Final = 5_000_000
+"""Enough to measure with the coarse CPU clock of Windows."""
+
+_release: Final = _thread.LockType.release  # virtual time replaces the method
+
+
+class _Halt(BaseException):
+    """Raised in the model's thread. A model's ``except Exception`` does not catch it."""
+
+
+class Watchdog:
+    """Halts the ``with`` block if the simulation's clock stands still in it.
+
+    Attributes:
+        has_halted: Whether it has done so.
+        is_interrupted: Whether `interrupt` was called.
+    """
+
+    def __init__(self, sim: Simulation) -> None:
+        self.has_halted = self.is_interrupted = False
+        self._sim = sim
+        self._thread = this_thread()
+        self._cost_of_run = time.process_time() - sim._ending.cpu_time_at_start
+        self._is_hurried = self._is_armed = False
+        self._instant: float | None = None
+        self._halting, self._ended = RealLock(), new_lock()
+
+    def __enter__(self) -> Self:
+        acquire_really(self._ended)
+        self._is_armed = True
+        start_thread(self._watch, ())
+        return self
+
+    def __exit__(self, kind: type[BaseException] | None, *_: object) -> bool:
+        with self._halting:
+            self._is_armed = False
+            if self.has_halted:
+                self._send(None)  # withdraws an exception that has not arrived yet
+        _release(self._ended)
+        return kind is _Halt
+
+    def interrupt(self) -> None:
+        """Stop the simulation for Ctrl-C, and halt it if it does not stop soon."""
+        self.is_interrupted = self._is_hurried = True
+        self._sim.stop()
+
+    def start_over(self) -> None:
+        """Allow the whole limit again, for the clean-up at the last instant."""
+        self._instant, self._is_hurried = None, False
+
+    def _watch(self) -> None:
+        limit, since, waited = math.inf, 0.0, 0.0
+        while not acquire_really(self._ended, timeout=LOOK_INTERVAL):
+            waited += LOOK_INTERVAL
+            if self._instant != (now := self._sim.now):
+                self._instant, since, waited = now, time.process_time(), 0.0
+            if waited < _GRACE:
+                continue
+            if limit == math.inf:
+                limit = max(LONGEST_IN_RUNS * self._cost_of_run, _cost_of_loops())
+            effort = time.process_time() - since + _WEIGHT_OF_WAITING * waited
+            if self._is_hurried or effort > limit:
+                self._halt()
+                waited = 0.0
+
+    def _halt(self) -> None:
+        with self._halting:
+            if self._is_armed:
+                self.has_halted = True
+                self._sim.stop()  # in case the exception ends only one process
+                self._send(_Halt)
+
+    def _send(self, exception: type[BaseException] | None) -> None:
+        from ctypes import c_ulong, py_object  # noqa: PLC0415  (not in every build of Python)
+
+        # Indexing finds the real function, even if virtual time has replaced the attribute.
+        c_api["PyThreadState_SetAsyncExc"](
+            c_ulong(self._thread), exception and py_object(exception)
+        )
+
+
+def _cost_of_loops() -> float:
+    """Return the CPU time that `LONGEST_IN_LOOPS` would take."""
+    began = time.thread_time()
+    for _ in range(_SAMPLE_OF_LOOPS):
+        pass
+    return (time.thread_time() - began) * LONGEST_IN_LOOPS / _SAMPLE_OF_LOOPS
