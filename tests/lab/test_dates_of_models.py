@@ -56,7 +56,9 @@ def test_model_that_keeps_no_time_starts_at_the_same_date_again(monkeypatch):
     assert lab.run(run).digest == run.digest
 
 
-@pytest.mark.parametrize(("seed", "again"), [(1, lab.run), (2, lab.reproduce), (3, repeatable)])
+@pytest.mark.parametrize(
+    ("seed", "again"), [(1, lab.run), (2, lab.reproduce), (3, model_to_repeat)]
+)
 def test_replay_that_differs_by_its_date_names_the_start(seed, again, monkeypatch):
     monkeypatch.setattr(start_times.HISTORY, "choice", "continue")
     run = lab.run(timestamps, seed=seed, until=5)

@@ -195,8 +195,9 @@ def impure_attributes(
     """Return the attributes that would have an outside effect on some object that a model may get.
 
     Code does not show the class of `x` in ``x.tofile(path)``. So if a model uses NumPy at all, it
-    may name no attribute of an array but the pure ones, on whatever object. `assigned` has those that
-    code sets, or is ``None`` if that may be any.
+    may name no attribute of an array but the pure ones, on whatever object.
+
+    `assigned` has the attributes that code sets, or is ``None`` if that may be any.
     """
     found = attributes & REFLECTION
     for mixed in _MIXED:

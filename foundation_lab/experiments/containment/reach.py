@@ -108,8 +108,8 @@ _CALLED_UNNAMED: Final = frozenset({"write", "flush"})
 """`print` and `json.dump` call these methods of their `file`."""
 
 _READS_ANY_ATTRIBUTE: Final = frozenset(
-    {"__dict__", "__getattribute__", "asdict", "astuple", "attrgetter", "getattr", "methodcaller"}
-    | {"vars"}
+    {"__dict__", "__getattribute__", "getattr", "vars"}
+    | {"asdict", "astuple", "attrgetter", "methodcaller"}
 )
 _SETS_ANY_ATTRIBUTE: Final = frozenset({"__dict__", "__setattr__", "delattr", "setattr", "vars"})
 _MAKES_ANOTHER: Final = frozenset({"__class__", "replace", "type"})
@@ -144,7 +144,7 @@ class Reach:
         avoids: Selects functions that are not looked into.
 
     Attributes:
-        objects: The objects by their ids, in batches of one class.
+        objects: The objects, in batches of one class.
         ids: Their ids.
         classes: The user's classes, and those of libraries that the user's code names.
         impure: A phrase such as "`open`" for each thing that is not known to be pure.
@@ -154,7 +154,7 @@ class Reach:
         counters: The variables that hold an `itertools.count`, which is not among `objects`.
         of_simulations: A phrase for each part of a simulation that was not entered, by its id.
         avoided: The functions that `avoids` selected.
-        used: The attributes and library functions that code names.
+        used: The attributes, functions and classes that code names.
         of_others: Those attributes whose object the code does not show.
     """
 
@@ -177,10 +177,10 @@ class Reach:
         self.of_simulations: dict[int, str] = {}
         self.avoided: list[Any] = []
         self.used: set[str] = set()
+        self.of_others: set[str] = set()
         self._enters_simulations, self._avoids = enters_simulations, avoids
         self._own_packages: dict[str | None, bool] = {package: True}
         self._packages: set[str] = set()
-        self.of_others: set[str] = set()
         self._set_attributes: set[str] = set()
         self._texts: set[str] = set()
         self._read_code: set[tuple[CodeType, int]] = set()
@@ -223,16 +223,11 @@ class Reach:
             if reads_any or name in self.used or cls in self._whole_classes:
                 self._pending[Way(name)] += self._unnamed.pop((cls, name))
         for module, followed in list(self._passed_modules.items()):
-            names = set(dir(module))
-            is_own = self._is_own(module.__name__)
-            if not reads_any:
-                names &= self.of_others
-            elif is_own:
-                names = {name for name in names if not _is_special(name)}
-            else:
-                names &= self.of_others
-                if not pure.is_wholly_pure(module.__name__):
-                    self.impure.add(f"`{module.__name__}`")
+            names = self.of_others.intersection(dir(module))
+            if reads_any and self._is_own(module.__name__):
+                names = {name for name in vars(module) if not _is_special(name)}
+            elif reads_any and not pure.is_wholly_pure(module.__name__):
+                self.impure.add(f"`{module.__name__}`")
             for name in sorted(names - followed):
                 followed.add(name)
                 self._follow_path(module, (name,), module.__name__)
@@ -246,8 +241,12 @@ class Reach:
     # -- Objects -------------------------------------------------------------------------------
 
     def _visit(self, kind: type, batch: list[Any], way: Way) -> None:
+        # The way to an object matters even if it has been reached before in another way.
         if way.is_in_library:
             self._whole_classes.add(kind)
+        elif way.variable and issubclass(kind, type | FunctionType | BuiltinFunctionType):
+            self.used.update(each.__name__ for each in batch)
+            self.classes |= {id(each): each for each in batch if issubclass(kind, type)}
         new = {id(each): each for each in batch if id(each) not in self.ids}
         if not new or self._is_leaf(kind):
             return
@@ -274,7 +273,7 @@ class Reach:
         if kind in _PLUMBING or module.startswith(_OUT_OF_PLAY) or module == "typing":
             return not issubclass(kind, type)
         if issubclass(kind, (*_CONSTANTS, logging.Logger, PurePath)) and not self._is_own(module):
-            self._packages.add(module.partition(".")[0])
+            self._note_library(module)
             return True
         return False
 
@@ -302,7 +301,7 @@ class Reach:
                     if type(value) not in ATOMS:
                         self._unnamed[kind, name].append(value)
         elif self.understands(kind):
-            self._packages.add(str(kind.__module__).partition(".")[0])
+            self._note_library(kind.__module__)
             self._pending[Way(way.variable, is_in_library=True)] += self._parts_of(kind, batch)
         else:
             self.impure.add(phrase_for(batch[0], way))
@@ -310,7 +309,9 @@ class Reach:
     def _parts_of(self, kind: type, batch: list[Any]) -> list[Any]:
         if kind is np.ndarray:
             held = (each.ravel().tolist() for each in batch if each.dtype.hasobject)
-            return [*held, *(each.base for each in batch)]
+            # What a read-only array views, such as a dataframe's column, cannot change through it.
+            views = (each for each in batch if each.flags.writeable or type(each.base) is kind)
+            return [*held, *(each.base for each in views)]
         if kind is np.random.Generator:
             return [each.bit_generator for each in batch]
         if issubclass(kind, np.random.RandomState | np.random.BitGenerator):
@@ -323,14 +324,12 @@ class Reach:
 
     # -- Classes -------------------------------------------------------------------------------
 
-    def _visit_class(self, cls: type, way: Way) -> None:
+    def _visit_class(self, cls: type, _way: Way) -> None:
         if self._is_own(cls.__module__):
             self._whole_classes.update(cls.__mro__)
             self._add_members_of(cls)
         elif self._is_pure(cls):
-            self._note_library(cls.__module__, cls.__name__, way)
-            if way.is_named:
-                self.classes[id(cls)] = cls
+            self._note_library(cls.__module__)
         else:
             self._note_impure(cls.__module__, cls.__name__)
 
@@ -392,11 +391,11 @@ class Reach:
             self._add_parts_of(function, is_in_library=False)
         else:
             # A decorator's wrapper has the name and the module of the function that it wraps.
-            self._judge(function.__globals__.get("__name__"), function.__code__.co_qualname, way)
+            self._judge(function.__globals__.get("__name__"), function.__code__.co_qualname)
             if is_defined_by_user or "<locals>" in function.__qualname__:
                 self._add_parts_of(function, is_in_library=True)
             else:
-                self._judge(function.__module__, function.__qualname__, way)
+                self._judge(function.__module__, function.__qualname__)
 
     def _add_parts_of(self, function: FunctionType, *, is_in_library: bool) -> None:
         code = function.__code__
@@ -424,8 +423,8 @@ class Reach:
         else:
             self._use(str(getattr(method, "__name__", "")))
 
-    def _visit_compiled_function(self, function: Any, way: Way) -> None:
-        self._judge(function.__module__, function.__qualname__, way)
+    def _visit_compiled_function(self, function: Any, _way: Way) -> None:
+        self._judge(function.__module__, function.__qualname__)
 
     def _visit_running(self, batch: list[Any], variable: str) -> None:
         """Add the functions and the local variables of generators or coroutines."""
@@ -489,7 +488,7 @@ class Reach:
         member = getattr(module, name, None) if is_listed else vars(module).get(name, module)
         is_submodule = type(member) is ModuleType and member is not module
         if is_listed or is_submodule or type(member) in ATOMS or type(member) is np.ufunc:
-            self._note_library(module.__name__, name, Way(name))
+            self._note_library(module.__name__)
             self._follow_path(member, rest, name)
         else:
             self._note_impure(module.__name__, name)
@@ -516,16 +515,14 @@ class Reach:
         self.used.update(attributes)
         self.of_others.update(attributes)
 
-    def _judge(self, module: object, qualified_name: str, way: Way) -> None:
+    def _judge(self, module: object, qualified_name: str) -> None:
         if _is_pure_definition(module, qualified_name):
-            self._note_library(module, qualified_name, way)
+            self._note_library(module)
         else:
             self._note_impure(module, qualified_name.partition(".")[0])
 
-    def _note_library(self, module: object, name: str, way: Way) -> None:
+    def _note_library(self, module: object) -> None:
         self._packages.add(str(module).partition(".")[0].lstrip("_"))
-        if way.is_named:
-            self.used.add(name)
 
     def _note_impure(self, module: object, name: str) -> None:
         package = str(module).partition(".")[0].lstrip("_")
@@ -536,7 +533,7 @@ class Reach:
 
 
 def phrase_for(value: object, way: Way) -> str:
-    """Return how a message names an object: "the `Connection` in `DB`", or "a `Connection`"."""
+    """Return how a message names an object: "the `Connection` in `DB`", if that is known."""
     kind = type(value).__name__
     if way.is_named:
         return f"the `{kind}` in `{way.variable}`"

@@ -84,7 +84,8 @@ class Snapshot:
 
     Args:
         reach: What code can reach.
-        visible: What the user can still see afterwards, if that is less. Other objects are ignored.
+        visible: What the user can still see afterwards, if that is less. Other objects are ignored,
+            unless a library's object that it cannot look into may hold them.
 
     Attributes:
         unrestorable: A phrase for each object that cannot be put back.
@@ -100,7 +101,9 @@ class Snapshot:
         names = {id(each): way for way, batch in visible.objects for each in batch}
         for way, batch in reach.objects:
             if seen := [each for each in batch if id(each) in ids]:
-                self._add_objects(seen, names.get(id(seen[0]), way), reach)
+                self.unrestorable |= self._add_objects(seen, names.get(id(seen[0]), way), reach)
+            if visible.impure and not way.is_in_library and len(seen) < len(batch):
+                self._add_objects([each for each in batch if id(each) not in ids], way, reach)
         # The processes of a simulation cannot be wound back.
         kept = visible.of_simulations
         self.unrestorable.update(kept[place] for place in kept.keys() & reach.ids)
@@ -162,19 +165,21 @@ class Snapshot:
         shown = name if isinstance(owner, dict) else f"{owner.__name__}.{name}"
         self._copies.append(_Copy(shown, variable, _VARIABLE, _VARIABLE.read(variable), place))
 
-    def _add_objects(self, batch: list[Any], way: Way, reach: Reach) -> None:
+    def _add_objects(self, batch: list[Any], way: Way, reach: Reach) -> set[str]:
+        """Add objects of one class, and return a phrase for those that cannot be put back."""
         kind = type(batch[0])
         if kind is FunctionType or issubclass(kind, ModuleType):
             for each in batch:
                 self._add_attributes(each, reach)
-        elif reach.understands(kind) and not issubclass(kind, type):
-            keepers = _keepers_of(kind)
-            for each in batch:
-                if keepers is None or not _is_restorable(each):
-                    self.unrestorable.add(phrase_for(each, Way(way.variable)))
-                    continue
-                for keeper in keepers:
-                    self._add(way.variable, each, keeper)
+            return set()
+        if issubclass(kind, type) or not reach.understands(kind):
+            return set()
+        keepers = _keepers_of(kind)
+        restorable = [] if keepers is None else list(filter(_is_restorable, batch))
+        for keeper in keepers or ():
+            for each in restorable:
+                self._add(way.variable, each, keeper)
+        return set() if len(restorable) == len(batch) else {phrase_for(batch[0], Way(way.variable))}
 
     def _add(self, name: str, target: Any, keeper: _Keeper) -> None:
         self._copies.append(_Copy(name, target, keeper, keeper.read(target), id(target)))

@@ -143,11 +143,16 @@ def test_analysis_of_runs_that_were_not_kept_follows_the_rule(calls, monkeypatch
 
 # -- The mark --------------------------------------------------------------------------------------
 
+
+def wrapped(model):
+    return lambda: model(2)
+
+
 WAYS_TO_MARK = {
-    "function": lambda model: lab.repeatable(model),
+    "function": lab.repeatable,
     "partial": lambda model: functools.partial(lab.repeatable(model), seed=2),
     "method": lambda model: lab.repeatable(type("Shop", (), {"build": lambda _: model()})().build),
-    "wrapper": lambda model: (lambda marked: lambda: marked(2))(lab.repeatable(model)),
+    "wrapper": lambda model: wrapped(lab.repeatable(model)),
 }
 
 
@@ -163,7 +168,7 @@ def test_marked_model_runs_on_and_its_variables_are_put_back(mark, calls):
 
 
 def test_mark_does_not_cover_the_effects_of_a_wrapper(calls):
-    marked = lab.repeatable(lambda act: with_a_long_job(act))
+    marked = lab.repeatable(lambda act: with_a_long_job(act, seed=2))
     assert obstacle_of(lambda: marked(lambda _: calls.note()))
 
 

@@ -60,6 +60,10 @@ def lowers_the_level(_):
     LOG.level = 10
 
 
+def removes_with(module):
+    module.remove("out")
+
+
 def touching(function):
     @functools.wraps(function)
     def wrapper(*arguments):
@@ -152,7 +156,7 @@ IMPURE = {
     "either": lambda sim: (ARRAY if sim else np).dump("out"),
     "getattr": lambda _: getattr(ARRAY, "tofile")("out"),  # noqa: B009
     "computed name": lambda _: getattr(np, "SAVE".lower())("out", [1]),
-    "passed module": lambda _: (lambda module: module.remove("out"))(os),
+    "passed module": lambda _: removes_with(os),
     "frompyfunc": functools.partial(lambda call, _: call(), np.frompyfunc(touch, 0, 1)),
     "print options": lambda _: np.set_printoptions(precision=2),
     "error state": lambda _: np.seterr(all="raise"),
@@ -213,12 +217,13 @@ def queues(sim):
         yield 15
 
 
-FROZEN, OUTPUT = scipy.stats.expon(), Path("out")
+FROZEN, OUTPUT, COLUMN = scipy.stats.expon(), Path("out"), FRAME["a"].to_numpy()
 
 PURE = {
     "maths": lambda sim: math.sqrt(sim.now) + decimal.Decimal(1).__float__(),
     "random": lambda _: (random.random(), np.random.exponential(), uuid.uuid4()),  # noqa: NPY002
     "numpy": lambda _: np.percentile(np.exp(np.arange(3)), 50) + np.pi,
+    "column of a frame": lambda _: COLUMN[0],
     "local import": imports_numpy,
     "scipy": lambda _: (FROZEN.rvs(), scipy.stats.norm.rvs()),
     "dates": lambda sim: (datetime(2030, 1, 1, tzinfo=UTC) + timedelta(sim.now), time.time()),

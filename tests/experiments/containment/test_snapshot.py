@@ -15,6 +15,7 @@ from collections import Counter, OrderedDict, UserList, defaultdict, deque, name
 from copy import deepcopy
 from dataclasses import dataclass, field
 
+import cachetools
 import numpy as np
 import pydantic
 import pytest
@@ -66,7 +67,10 @@ DATA = {
     "set": (set, lambda data, now: data.add(now)),
     "counter": (Counter, lambda data, _: data.update(["ticks"])),
     "defaultdict": (lambda: defaultdict(list), lambda data, now: data[now % 30].append(now)),
-    "order": (lambda: OrderedDict(a=1, b=2, c=3), lambda data, _: data.move_to_end([*data][0])),
+    "order": (
+        lambda: OrderedDict(a=1, b=2, c=3),
+        lambda data, _: data.move_to_end(next(iter(data))),
+    ),
     "deque": (lambda: deque(maxlen=3), lambda data, now: data.append(now)),
     "bytearray": (bytearray, lambda data, _: data.append(1)),
     "user list": (UserList, lambda data, now: data.append(now)),
@@ -106,19 +110,19 @@ def test_variables_are_put_back(monkeypatch):
     calls = 0
 
     def note(sim, seen=[]):  # noqa: B006  (as users write it)
-        global CALLS, LATER
+        global CALLS, LATER  # noqa: PLW0603  (as users write it)
         nonlocal calls
         CALLS, calls, Log.total = CALLS + 1, calls + 1, Log.total + 1
         seen.append(sim.now)
         note.last = sim.now
         if sim.now > END:
-            LATER = Log.later = Size.LARGE.later = fl.Backend.later = True
+            LATER = Log.later = Size.LARGE.later = fl.Workload.later = True
 
     assert obstacle_with(note) is None
     assert [CALLS, calls, Log.total, len(note.__defaults__[0])] == [TICKS] * 4
     assert note.last == 90
     assert "LATER" not in globals()
-    assert not any(hasattr(each, "later") for each in (Log, Size.LARGE, fl.Backend))
+    assert not any(hasattr(each, "later") for each in (Log, Size.LARGE, fl.Workload))
 
 
 def test_attributes_with_computed_names_are_put_back():
@@ -197,6 +201,18 @@ def test_data_that_only_the_set_up_names_is_put_back():
 
     assert obstacle_of(model) is None
     assert len(kept["rows"]) == TICKS
+
+
+def test_data_that_the_set_up_takes_from_a_library_is_put_back():
+    registry = cachetools.LRUCache(1)
+    registry["rows"] = []
+
+    def model():
+        rows = registry["rows"]
+        return with_a_long_job(lambda sim: rows.append(sim.now))
+
+    assert obstacle_of(model) is None
+    assert len(registry["rows"]) == TICKS
 
 
 @pytest.mark.parametrize(

@@ -1,6 +1,7 @@
 """A drain phase always ends, and the run is kept."""
 
 import asyncio
+import contextlib
 import signal
 import threading
 import warnings
@@ -11,6 +12,7 @@ import pytest
 import foundation_lab as fl
 from foundation_lab import lab
 from foundation_lab.errors import RunInterrupted
+from foundation_lab.recording.origin import model_of
 from foundation_lab.simulation.ending import watchdog
 from tests.experiments.containment.models import (
     END,
@@ -34,10 +36,8 @@ def spin(sim):
 
 def spin_despite_errors(sim):
     for _ in range(2):
-        try:
+        with contextlib.suppress(BaseException):
             spin(sim)
-        except BaseException:  # noqa: BLE001
-            pass
 
 
 async def spin_in_a_task(sim):
@@ -131,8 +131,6 @@ def test_ctrl_c_in_the_drain_phase_of_a_scenario_is_raised_for_a_caller_that_nee
     def interrupt(sim):
         fl.Workload(sim, "exports", fl.timestamps([0.5]), lambda: sim.sleep(1.5))
         sim.call_at(1.1, lambda: signal.raise_signal(signal.SIGINT))
-
-    from foundation_lab.recording.origin import model_of
 
     with pytest.raises(KeyboardInterrupt):
         model_of(lab.run("first_run", until=1)).repeat(interrupt)
