@@ -140,7 +140,7 @@ def test_sweep_with_a_warm_cache_is_refused(workers, keep):
 def test_stock_that_runs_out_late_in_a_sweep_is_refused():
     with pytest.raises(ValueError, match="stock"):
         sweep(with_a_stock(180), seeds=4, workers=0)
-    assert sweep(with_a_stock(200), seeds=4, workers=0).frame["error_rate"].max() == 0
+    assert sweep(with_a_stock(200), seeds=4, workers=0).frame["success"].min() == 1
 
 
 def test_cache_that_only_one_setting_reads_is_refused():
