@@ -1,6 +1,7 @@
 """Blocks of virtual time, and threads, for the tests of this folder."""
 
 import threading
+import time
 
 import pytest
 
@@ -20,6 +21,13 @@ def suite(sim=None):
 def started(function, *arguments, **options):
     thread = threading.Thread(target=function, args=arguments, **options)
     thread.start()
+    return thread
+
+
+def leave(function, *arguments):
+    """Start a daemon, and let it run for a second."""
+    thread = started(function, *arguments, daemon=True)
+    time.sleep(1)  # lab: allow-sleep it is on the virtual clock
     return thread
 
 

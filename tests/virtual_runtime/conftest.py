@@ -1,5 +1,6 @@
 import ssl
 import subprocess
+from functools import partial
 from types import SimpleNamespace
 
 import pytest
@@ -8,6 +9,7 @@ from foundation_lab import Simulation, testing
 from foundation_lab.simulation.asyncio_loop import poller
 from foundation_lab.virtual_runtime.threads import system_waits
 from tests.platforms import CAT
+from tests.virtual_runtime.blocks import suite
 
 
 @pytest.fixture
@@ -15,6 +17,14 @@ def virtual():
     """A simulation in a block of virtual time."""
     with testing.virtual_time(Simulation(seed=7), start=0) as sim:
         yield sim
+
+
+@pytest.fixture(params=["own clocks", "shared clock"])
+def block(request):
+    """Makes the blocks of successive tests, as the fixture does or as ``--lab-virtual`` does."""
+    if request.param == "shared clock":
+        return partial(suite, Simulation())
+    return lambda: testing.virtual_time(Simulation())
 
 
 @pytest.fixture

@@ -3,6 +3,5 @@
 Start with `host`.
 
 - `program`: one run of a host, from its start to its crash.
-- `freezing`: permanently stops the program's threads.
 - `resources`: releases what the operating system would reclaim from a dead process.
 """

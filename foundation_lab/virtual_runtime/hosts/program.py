@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import inspect
 import sys
+from itertools import filterfalse
 from traceback import walk_stack
 from typing import TYPE_CHECKING, Any
 from weakref import WeakKeyDictionary
@@ -22,13 +23,13 @@ from foundation_lab.simulation.asyncio_loop.network.memory import network_of
 from foundation_lab.simulation.asyncio_loop.poller import poller_of
 from foundation_lab.simulation.disturbances import TURN
 from foundation_lab.simulation.kernel.waiting import Ongoing
-from foundation_lab.virtual_runtime.hosts.freezing import (
+from foundation_lab.virtual_runtime.threads.body import FirstThread, is_of_the_runtime
+from foundation_lab.virtual_runtime.threads.freezing import (
     freeze_loop,
     freeze_thread,
     keep_forever,
     leave_queues,
 )
-from foundation_lab.virtual_runtime.threads.body import FirstThread, is_of_the_runtime
 from foundation_lab.virtual_runtime.threads.locks import VirtualLock
 
 if TYPE_CHECKING:
@@ -153,10 +154,9 @@ class RunningProgram:
         """Let a search crash the host when one of its threads is about to wait for an event."""
         if self._on_disturbance is None or isinstance(target, Idle):
             return
-        here = sys._getframe()
-        frames = [frame for frame, _ in walk_stack(here) if not is_of_the_runtime(frame)]
-        if self._offer_where("a thread", frames[::-1]):
-            leave_queues(target, here)
+        frames = [frame for frame, _ in walk_stack(sys._getframe())]
+        if self._offer_where("a thread", list(filterfalse(is_of_the_runtime, reversed(frames)))):
+            leave_queues(target, frames)
             self._on_disturbance(self)
 
     def _offer_where(self, waiter: str, frames: list[FrameType]) -> bool:

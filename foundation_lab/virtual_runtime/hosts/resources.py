@@ -17,9 +17,9 @@ from typing import Any
 from foundation_lab.simulation.asyncio_loop.peers import INTERNET, Socket
 from foundation_lab.simulation.patching.originals import fcntl
 from foundation_lab.simulation.patching.patches import Patch
-from foundation_lab.virtual_runtime.hosts.freezing import files_of, keep_forever
 from foundation_lab.virtual_runtime.hosts.program import RunningProgram, running_program
 from foundation_lab.virtual_runtime.io.endpoints import endpoint_of
+from foundation_lab.virtual_runtime.threads.freezing import files_of, keep_forever
 from foundation_lab.virtual_runtime.threads.system_waits import descriptor_of
 from foundation_lab.virtual_runtime.wrappers import in_place_of
 

@@ -19,6 +19,7 @@ from typing import Any, Final
 
 from foundation_lab.simulation.asyncio_loop.peers import Socket
 from foundation_lab.simulation.patching.patches import Patch
+from foundation_lab.virtual_runtime.threads.locks import exit_stack_of_thread
 from foundation_lab.virtual_runtime.threads.system_waits import Waits, cooperative, is_ready
 
 _DONTWAIT: Final = int(getattr(socket, "MSG_DONTWAIT", 0))
@@ -42,8 +43,10 @@ def _attempt(
     began = waits.sim.now
     # On Linux a call without a timeout continues if another thread closes the socket.
     keeps_open = timeout is None and sys.platform == "linux"
-    sock._io_refs += keeps_open
-    try:
+    with exit_stack_of_thread() as stack:
+        if keeps_open:
+            sock._io_refs += 1
+            stack.callback(sock._decref_socketios)
         while True:
             try:
                 return _at_once(sock, act)
@@ -53,9 +56,6 @@ def _attempt(
                 writing = isinstance(error, ssl.SSLWantWriteError)
             left = None if timeout is None else timeout - (waits.sim.now - began)
             _wait(waits, sock, left, words, writing=writing)
-    finally:
-        if keeps_open:
-            sock._decref_socketios()
 
 
 def _at_once(sock: Any, act: Callable[[], Any]) -> Any:

@@ -10,12 +10,17 @@ import re
 import sqlite3
 import time
 from collections.abc import Callable, Iterator
+from contextlib import suppress
 from functools import wraps
 from types import TracebackType
 from typing import Any, Final, Literal
 
 from foundation_lab.simulation.patching.patches import Patch
-from foundation_lab.virtual_runtime.threads.locks import VirtualLock, ident_of_running
+from foundation_lab.virtual_runtime.threads.locks import (
+    VirtualLock,
+    ident_of_running,
+    note_acquired,
+)
 from foundation_lab.virtual_runtime.wrappers import in_place_of
 
 PAUSE: Final = 0.01
@@ -53,6 +58,7 @@ class Connection(sqlite3.Connection):
 
     patience = 0.0
     thread: int | None = None
+    _writer: int | None = None
 
     def cursor(self, factory: Any = None) -> Any:
         """Return a cursor."""
@@ -105,6 +111,9 @@ class Connection(sqlite3.Connection):
     def wait_for_others(self, act: Callable[..., Any], *args: Any) -> Any:
         """Call a function, and repeat the call while the file is locked, for up to `patience`."""
         left = self.patience
+        if not self.in_transaction:  # this call may begin one
+            self._writer = ident_of_running()
+            note_acquired(self, Connection._roll_back_if_own)
         while True:
             try:
                 return act(*args)
@@ -113,6 +122,11 @@ class Connection(sqlite3.Connection):
                     raise
             time.sleep(min(PAUSE, left))  # noqa: TID251  (the virtual one)
             left -= PAUSE
+
+    def _roll_back_if_own(self) -> None:
+        with suppress(sqlite3.ProgrammingError):  # it is closed
+            if self._writer == ident_of_running():
+                self.rollback()
 
 
 class Cursor(sqlite3.Cursor):

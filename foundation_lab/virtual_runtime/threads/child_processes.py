@@ -12,7 +12,7 @@ import weakref
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from functools import partial
-from multiprocessing.synchronize import Condition, SemLock
+from multiprocessing.synchronize import Condition, Lock, RLock, SemLock
 from subprocess import Popen, TimeoutExpired
 from typing import Any, Final
 
@@ -20,7 +20,7 @@ from foundation_lab.simulation.asyncio_loop.limits import MET, Limit
 from foundation_lab.simulation.asyncio_loop.poller import Hold, Watch
 from foundation_lab.simulation.patching.patches import Patch, StoredMethod
 from foundation_lab.virtual_runtime.threads import windows_processes as windows
-from foundation_lab.virtual_runtime.threads.locks import for_this_thread
+from foundation_lab.virtual_runtime.threads.held_locks import for_this_thread
 from foundation_lab.virtual_runtime.threads.system_waits import (
     Waits,
     cooperative,
@@ -48,8 +48,9 @@ def process_patches() -> Iterator[Patch]:
     if hasattr(os, "waitid"):
         yield cooperative(os, "waitpid", _waitpid)
         yield cooperative(multiprocessing.connection.Connection, "_recv_bytes", _receive)
-    for cls in (SemLock, Condition):
-        yield cls, "acquire", StoredMethod(cls, "acquire", _cooperative_acquire)
+    for cls in (SemLock, Lock, RLock, Condition):
+        replace = partial(_cooperative_acquire, is_exclusive=cls is not SemLock)
+        yield cls, "acquire", StoredMethod(cls, "acquire", replace)
     yield cooperative(SemLock, "__enter__", _enter)
 
 
@@ -152,22 +153,29 @@ def _receive(waits: Waits, real: Any, connection: Any, *args: Any) -> Any:
     return real(connection, *args)
 
 
-def _cooperative_acquire(method: Any) -> Any:
-    return partial(_acquire, method.__self__)
+def _cooperative_acquire(method: Any, *, is_exclusive: bool) -> Any:
+    return partial(_acquire, method.__self__, is_exclusive=is_exclusive)
 
 
 def _enter(_waits: Waits, _real: Any, lock: Any) -> Any:
-    return _acquire(lock._semlock)
+    return _acquire(lock._semlock, is_exclusive=isinstance(lock, Lock | RLock))
 
 
-def _acquire(semaphore: Any, block: bool = True, timeout: float | None = None) -> Any:  # noqa: FBT001, FBT002
+def _acquire(
+    semaphore: Any,
+    block: bool = True,  # noqa: FBT001, FBT002
+    timeout: float | None = None,
+    *,
+    is_exclusive: bool,
+) -> Any:
     """Acquire a lock of `multiprocessing`, which a process or a virtual thread may hold."""
     waits = Waits.active
     if waits is None or not waits.can_block():
         return semaphore.acquire(block, timeout)
     ask: Callable[[], bool] = partial(semaphore.acquire, block=False)
-    if semaphore.kind == _REENTRANT:
-        ask = for_this_thread(semaphore, ask, semaphore._is_mine)
+    if is_exclusive:
+        is_reentrant = semaphore.kind == _REENTRANT
+        ask = for_this_thread(semaphore, ask, semaphore._is_mine, is_reentrant=is_reentrant)
     if not block:
         return ask()
     hold = Hold()

@@ -62,8 +62,9 @@ class Leftover:
         self._file = _file_of(thread)
         tasks = [] if body.loop is None else list(asyncio.all_tasks(body.loop))
         self.events = _emitted_by(body) | events_in_code(thread, frames, tasks)
-        self._queue = _awaited_queue(frames)
+        self._queue = awaited_queue(frames)
         self._owner = _owner_with_state(frames)
+        self._is_discarded = False
         self._backlog = 0
         self.waits_for_jobs = self._queue is not None and not body.emits_on_timeouts
         self.forget_jobs()
@@ -96,9 +97,9 @@ class Leftover:
 
     def is_discarded(self) -> bool:
         """Return whether it served an object, such as a mailer, that no code can use any more."""
-        if self._owner is not None and self._owner() is not None:
-            gc.collect()
-        return self._owner is not None and self._owner() is None
+        if self._owner is not None and not _is_in_use(self._owner):
+            self._is_discarded, self._owner = True, None
+        return self._is_discarded
 
 
 def remember(body: ThreadBody, thread: threading.Thread | None) -> Leftover:
@@ -121,8 +122,16 @@ def events_in_code(thread: object, frames: list[FrameType], tasks: Sequence[Any]
 
 def has_queued_job(frames: list[FrameType]) -> bool:
     """Return whether a thread is about to get an item from a queue."""
-    queue = _awaited_queue(frames)
+    queue = awaited_queue(frames)
     return queue is not None and _length(queue()) > 0
+
+
+def awaited_queue(frames: list[FrameType]) -> ref[Any] | None:
+    """Return a reference to the queue on which a thread waits, if it does."""
+    for frame in frames:
+        if frame.f_globals.get("__name__") == "queue" and frame.f_code.co_name == "get":
+            return ref(frame.f_locals["self"])
+    return None
 
 
 def note_start(body: ThreadBody, thread: object, paused: Iterable[ThreadBody]) -> None:
@@ -204,11 +213,23 @@ def _event_names_in(code: CodeType) -> list[str]:
     return [text + ending for text in dotted for ending in endings]
 
 
-def _awaited_queue(frames: list[FrameType]) -> ref[Any] | None:
-    for frame in frames:
-        if frame.f_globals.get("__name__") == "queue" and frame.f_code.co_name == "get":
-            return ref(frame.f_locals["self"])
-    return None
+def _is_in_use(owner: ref[Any]) -> bool:
+    """Return whether an object can be reached from a module or from a running function.
+
+    A frozen thread keeps its objects alive for ever, so a garbage collection cannot tell. But the
+    frames of a suspended greenlet are hidden from `gc.get_referents`.
+    """
+    if owner() is None:
+        return False
+    stacks = [walk_stack(innermost) for innermost in sys._current_frames().values()]
+    callers = [frame for frame, _ in chain(*stacks) if frame.f_globals is not globals()]
+    level = [sys.modules, *(dict(frame.f_locals) for frame in callers)]
+    target, seen = id(owner()), set[int]()
+    while level and target not in seen:
+        unseen = {id(each): each for each in level if id(each) not in seen}
+        seen.update(unseen)
+        level = list(filter(gc.is_tracked, gc.get_referents(*unseen.values())))
+    return target in seen
 
 
 def _length(queue: Any) -> int:

@@ -9,6 +9,7 @@ from __future__ import annotations
 import sys
 import threading
 from collections import deque
+from contextlib import ExitStack, contextmanager
 from typing import TYPE_CHECKING, Any, ClassVar, NoReturn
 
 from foundation_lab.simulation.kernel.timer import Timer
@@ -16,8 +17,9 @@ from foundation_lab.simulation.kernel.waiting import Wait
 from foundation_lab.simulation.patching.originals import acquire_really, new_lock, running_thread
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Iterator
 
+    from foundation_lab.virtual_runtime.threads.body import ThreadBody
     from foundation_lab.virtual_runtime.threads.scheduler import ThreadScheduler
 
 
@@ -36,7 +38,7 @@ class VirtualLock:
     def __init__(self) -> None:
         self._real = new_lock()
         self._holder: int | None = None
-        self._waiters: deque[Wait] = deque()
+        self._waiters: deque[tuple[Wait, int]] = deque()
 
     def acquire(self, blocking: bool = True, timeout: float = -1) -> bool:  # noqa: FBT001, FBT002
         """Acquire the lock, and return whether that succeeded; see `threading.Lock`."""
@@ -48,6 +50,7 @@ class VirtualLock:
         virtual = scheduler is not None and scheduler.is_here()
         if virtual and self._real.locked() and _is_in_trio():
             virtual = False
+        note_acquired(self, VirtualLock._release_if_own)
         got = self._try() if virtual else acquire_really(self._real, blocking, timeout)
         if got:
             self._holder = ident_of_running()
@@ -64,8 +67,9 @@ class VirtualLock:
         if not self._real.locked():
             raise RuntimeError("release unlocked lock")
         while self._waiters:
-            waiter = self._waiters.popleft()
+            waiter, thread = self._waiters.popleft()
             if not waiter.triggered:
+                self._holder = thread
                 waiter.succeed(value=True)
                 return
         self._holder = None
@@ -98,6 +102,10 @@ class VirtualLock:
     def _try(self) -> bool:
         return acquire_really(self._real, False)  # noqa: FBT003  (faster than a keyword)
 
+    def _release_if_own(self) -> None:
+        if self._holder == ident_of_running():
+            self.release()
+
     def _hand_over_if_free(self) -> None:
         """Serve a thread that began to wait just while a real thread released the lock."""
         if self._waiters and self._try():
@@ -107,11 +115,13 @@ class VirtualLock:
         sim, me = scheduler.sim, ident_of_running()
         if scheduler.paused:
             scheduler.resume_loops(lambda each: each.ident == self._holder)
+        if self._holder != me:
+            scheduler.claim(self)
         # `Condition.wait` acquires a second time a lock that the thread itself holds.
         holder = name_of_thread(self._holder)
         words = "a notification" if self._holder == me else f"a lock that {holder} holds"
         waiter = sim.wait(words) if timeout > 0 else EndlessWait(sim, words)
-        self._waiters.append(waiter)
+        self._waiters.append((waiter, me))
         timer = None
         if timeout > 0:
             timer = Timer(sim, sim.now + timeout, lambda: _give_up(waiter), last=True)
@@ -133,8 +143,6 @@ class VirtualLock:
             waiter.on_abandon = None  # it refers to the waiter
             if timer is not None:
                 timer.cancel()
-        if waiter.value:
-            self._holder = me
         return bool(waiter.value)
 
 
@@ -155,6 +163,7 @@ class VirtualRLock:
         if not self._lock.acquire(blocking, timeout):
             return False
         self._owner, self._count = me, 1
+        note_acquired(self, VirtualRLock._forget_if_own)
         return True
 
     def release(self) -> None:
@@ -195,6 +204,11 @@ class VirtualRLock:
         self._lock._at_fork_reinit()
         self._owner, self._count = None, 0
 
+    def _forget_if_own(self) -> None:
+        """Forget a frozen owner; the inner lock is on its record too."""
+        if self._is_owned():
+            self._owner, self._count = None, 0
+
     def _release_save(self) -> Any:
         """Release the lock completely, for `Condition.wait`; return the state to restore."""
         state, self._owner, self._count = (self._owner, self._count), None, 0
@@ -213,42 +227,37 @@ class EndlessWait(Wait):
 
     def succeed(self, value: Any = None) -> Any:
         """End the wait; `value` is whether the thread has the lock."""
-        super().succeed(value)
-        if self.on_release is not None:
-            self.on_release()
+        if self.on_release is None:
+            return super().succeed(value)
+        self._value = value  # the thread is parked, and has left the simulation of this event
+        self.on_release()
         return self
 
 
-def for_this_thread(
-    lock: object, attempt: Callable[[], bool], is_held_here: Callable[[], bool]
-) -> Callable[[], bool]:
-    """Make a real reentrant lock, to which all virtual threads are one, tell them apart.
+def note_acquired(lock: object, release: Callable[[Any], object]) -> None:
+    """Record a lock that the running thread takes, in case the thread is frozen.
 
-    Args:
-        lock: The lock.
-        attempt: Acquires it without waiting, and returns whether that succeeded.
-        is_held_here: Returns whether this real thread holds it.
-
-    Returns:
-        The function with which the running virtual thread makes an attempt.
+    ``release(lock)`` is then called in its name, and must check that it holds the lock.
     """
-    scheduler, thread = VirtualLock.scheduler, ident_of_running()
-    if scheduler is None:
-        return attempt
-
-    def own_attempt() -> bool:
-        if (is_held_here() and not has_acquired(lock, thread)) or not attempt():
-            return False
-        scheduler.holders[id(lock)] = thread
-        return True
-
-    return own_attempt
+    body = running_body()
+    if body is not None and body.is_daemon:
+        body.acquired[lock] = release
 
 
-def has_acquired(lock: object, thread: int) -> bool:
-    """Return whether a thread was the last to acquire a lock; see `for_this_thread`."""
-    scheduler: Any = VirtualLock.scheduler
-    return bool(scheduler.holders.get(id(lock), scheduler.main_ident) == thread)
+@contextmanager
+def exit_stack_of_thread() -> Iterator[ExitStack]:
+    """Yield a stack that is closed at the end of the block, or when the thread is frozen in it."""
+    with ExitStack() as stack:
+        if (body := running_body()) is not None:
+            body.stacks.append(stack)
+            stack.callback(body.stacks.remove, stack)
+        yield stack
+
+
+def running_body() -> ThreadBody | None:
+    """Return the running virtual thread; ``None`` in the main program and in real threads."""
+    scheduler = VirtualLock.scheduler
+    return scheduler.running_body if scheduler is not None and scheduler.is_here() else None
 
 
 def ident_of_running() -> int:

@@ -38,6 +38,7 @@ from foundation_lab.simulation.patching.patches import Patch, outermost, replace
 from foundation_lab.virtual_runtime.clocks.patched_time import patched_clock
 from foundation_lab.virtual_runtime.threads.body import ThreadBody, mark_as_ended
 from foundation_lab.virtual_runtime.threads.event_loops import VirtualExecutor
+from foundation_lab.virtual_runtime.threads.held_locks import acquire_permit, release_permit
 from foundation_lab.virtual_runtime.threads.locals import owner_of_values
 from foundation_lab.virtual_runtime.threads.locks import (
     VirtualLock,
@@ -49,7 +50,7 @@ from foundation_lab.virtual_runtime.threads.real_loops import OlderLoop
 from foundation_lab.virtual_runtime.threads.scheduler import FIRST_IDENT, ThreadScheduler
 from foundation_lab.virtual_runtime.threads.sent_exceptions import sending_patches
 from foundation_lab.virtual_runtime.threads.simple_queue import queue_patches
-from foundation_lab.virtual_runtime.threads.system_waits import Waits
+from foundation_lab.virtual_runtime.threads.system_waits import Waits, system_waits
 from foundation_lab.virtual_runtime.wrappers import in_place_of, picklable_originals
 
 _PythonQueue: Final[Any] = vars(queue)["_PySimpleQueue"]
@@ -67,9 +68,9 @@ def virtual_threads(
     """Run threaded code on a simulation's clock inside a ``with`` block.
 
     Threads run as greenlets and switch only when they block, so runs are reproducible. On exit, the
-    block joins all non-daemon threads and terminates the daemons, as Python does. It also joins
-    threads that start in the meantime, up to ten generations. If the block raises, all threads are
-    terminated.
+    block joins all non-daemon threads, and those that they start, up to ten generations. If the
+    block raises, an exception ends them instead. Unfinished daemons stop where they are, as at the
+    exit of Python: their ``finally`` blocks never run, but their locks are released.
 
     The block patches `time.sleep`, the clock functions in `time`, the module `queue`, and
     `concurrent.futures.ThreadPoolExecutor`. In `threading`, it patches `Thread`, `local`,
@@ -81,9 +82,8 @@ def virtual_threads(
     - Each thread is a process with a name and a context. While the main program blocks, the
       simulation runs. A process of the simulation must not block.
     - A lock goes to the thread that has waited longest, even if its timeout ends at that instant.
-    - A library's daemon thread is not terminated if it is waiting for work without a timeout. It
-      resumes in whichever later block gives it work. If it gets work outside any block, it resumes
-      at once.
+    - A daemon is not stopped if it is waiting for work without a timeout. It resumes in whichever
+      later block gives it work. If a queue or lock wakes it outside any block, it resumes at once.
     - ``PyThreadState_SetAsyncExc`` raises its exception once the thread's current wait ends.
     - A failed assertion ends only its thread. ``-W
       error::pytest.PytestUnhandledThreadExceptionWarning`` makes it fail the test.
@@ -121,11 +121,13 @@ def virtual_threads(
         thread_patches(),
         replaced(_fresh_state(scheduler)),
     ):
+        has_joined = False
         try:
             yield
             scheduler.join_all()
+            has_joined = True
         finally:
-            scheduler.end_all(_run_alone)
+            scheduler.end_all(_run_alone, has_joined=has_joined)
 
 
 @outermost
@@ -145,7 +147,8 @@ def _run_alone(body: ThreadBody, thread: threading.Thread) -> None:
     with virtual_threads(Simulation(), clock=lambda *_, **__: nullcontext()):
         scheduler: Any = VirtualLock.scheduler
         scheduler.adopt(body, thread)
-        scheduler.block(0.0)
+        with system_waits(scheduler.sim, scheduler.block):  # the caller may hold a real lock
+            scheduler.block(0.0)
 
 
 @contextmanager
@@ -324,6 +327,10 @@ def _replacements() -> Iterator[Patch]:
     yield in_place_of(_thread, "start_new_thread", _start_new_thread)
     yield _wrapped(pools.ThreadPoolExecutor, "_adjust_thread_count", _adjust_thread_count)
     yield _wrapped(pools.ThreadPoolExecutor, "submit", _submit)
+    for name in ("acquire", "__enter__"):
+        yield _wrapped(threading.Semaphore, name, acquire_permit)
+    for kind in (threading.Semaphore, threading.BoundedSemaphore):
+        yield _wrapped(kind, "release", release_permit)
     yield _wrapped(threading.Thread, "start", _start)
     yield _wrapped(threading.Thread, "join", _join)
     yield _wrapped(threading.Thread, "is_alive", _is_alive)

@@ -60,10 +60,10 @@ def can_be_paused(process: Any) -> bool:
     return isinstance(target, Idle) or not isinstance(target, Wait) or _is_in_a_selector(target)
 
 
-def worth_keeping(processes: list[Any]) -> list[Any]:
-    """Return `MOST_PAUSED` threads; a leak recurs, so the oldest of the commonest origin go."""
+def worth_keeping(processes: list[Any], most: int = MOST_PAUSED) -> list[Any]:
+    """Return up to `most` threads; a leak recurs, so the oldest of the commonest origin go."""
     kept = list(processes)
-    while len(kept) > MOST_PAUSED:
+    while len(kept) > most:
         origins = [each._generator.origin for each in kept]
         ((commonest, _),) = Counter(origins).most_common(1)
         del kept[origins.index(commonest)]

@@ -21,12 +21,12 @@ from typing import Any, Final
 from foundation_lab.simulation.asyncio_loop.poller import poller_of
 from foundation_lab.simulation.patching.originals import TOOLS, acquire_really, c_api
 from foundation_lab.simulation.patching.patches import MethodsInC, Patch, StoredMethod
-from foundation_lab.virtual_runtime.threads.locks import (
-    VirtualLock,
+from foundation_lab.virtual_runtime.threads.held_locks import (
     for_this_thread,
-    has_acquired,
-    ident_of_running,
+    holder_of,
+    note_holder,
 )
+from foundation_lab.virtual_runtime.threads.locks import VirtualLock, running_body
 from foundation_lab.virtual_runtime.threads.real_loops import OlderLoop
 from foundation_lab.virtual_runtime.threads.system_waits import Waits
 
@@ -59,18 +59,24 @@ def lock_patches() -> Iterator[Patch]:
 def acquire(lock: Any, blocking: bool = True, timeout: float = -1) -> Any:  # noqa: D103, FBT001, FBT002
     real = _acquire_rlock_really if isinstance(lock, _RLock) else acquire_really
     is_valid = timeout == -1 or (blocking and timeout >= 0)
-    if not (is_valid and _can_wait()):
-        return real(lock, blocking, timeout)
-    attempt = _attempt_at(lock)
-    if (is_taken := attempt()) or not blocking:
-        return is_taken
-    if _waits_for_a_real_thread(sys._getframe().f_back):
-        return real(lock, blocking, timeout)
-    return _wait(attempt, None if timeout == -1 else timeout)
+    if is_valid and _can_wait():
+        attempt = _attempt_at(lock)
+        if (is_taken := attempt()) or not blocking:
+            return is_taken
+        scheduler: Any = VirtualLock.scheduler
+        scheduler.claim(lock)
+        if attempt():
+            return True
+        if not _waits_for_a_real_thread(sys._getframe().f_back):
+            return _wait(attempt, None if timeout == -1 else timeout)
+    is_taken = real(lock, blocking, timeout)
+    if is_taken and real is acquire_really:
+        note_holder(lock, None)
+    return is_taken
 
 
 def _is_owned(lock: Any) -> bool:
-    return _is_owned_really(lock) and (not _can_wait() or has_acquired(lock, ident_of_running()))
+    return _is_owned_really(lock) and (not _can_wait() or holder_of(lock) is running_body())
 
 
 def _acquire_restore(lock: Any, state: tuple[int, int]) -> None:
@@ -93,9 +99,10 @@ def _can_wait() -> bool:
 def _attempt_at(lock: Any) -> Callable[[], bool]:
     """Return a function that acquires a lock for the running thread, if that needs no wait."""
     if not isinstance(lock, _RLock):
-        return partial(acquire_really, lock, blocking=False)
+        attempt = partial(acquire_really, lock, blocking=False)
+        return for_this_thread(lock, attempt, lock.locked, is_reentrant=False)
     attempt = partial(_acquire_rlock_really, lock, blocking=False)
-    return for_this_thread(lock, attempt, partial(_is_owned_really, lock))
+    return for_this_thread(lock, attempt, partial(_is_owned_really, lock), is_reentrant=True)
 
 
 def _waits_for_a_real_thread(caller: FrameType | None) -> bool:

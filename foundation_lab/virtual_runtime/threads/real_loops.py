@@ -25,7 +25,7 @@ from foundation_lab.simulation.asyncio_loop.tasks import Numbered
 from foundation_lab.simulation.patching.dispatch import real
 from foundation_lab.simulation.patching.originals import running_thread
 from foundation_lab.simulation.patching.patches import Patch, replaced
-from foundation_lab.virtual_runtime.threads.locks import VirtualLock
+from foundation_lab.virtual_runtime.threads.locks import VirtualLock, exit_stack_of_thread
 from foundation_lab.virtual_runtime.threads.paused_loops import IN_A_SELECTOR
 from foundation_lab.virtual_runtime.threads.scheduler import FIRST_IDENT
 from foundation_lab.virtual_runtime.threads.system_waits import Waits
@@ -57,7 +57,9 @@ def loop_patches() -> list[Patch]:
 
     def run(loop: Any) -> None:
         driver = _Driver.here()
-        with nullcontext() if driver is None else driver.driving(loop):
+        with exit_stack_of_thread() as stack:
+            if driver is not None:
+                stack.enter_context(driver.driving(loop))
             run_forever(loop)
 
     def call(loop: Any, callback: Any, *args: Any, **options: Any) -> Any:

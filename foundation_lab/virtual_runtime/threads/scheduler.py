@@ -7,7 +7,7 @@ import concurrent.futures.thread as pools
 import sys
 import threading
 from collections import deque
-from itertools import count, filterfalse
+from itertools import count
 from math import inf
 from typing import TYPE_CHECKING, Any
 from weakref import WeakKeyDictionary, WeakSet
@@ -31,7 +31,12 @@ from foundation_lab.simulation.patching.dispatch import real
 from foundation_lab.simulation.patching.originals import running_thread
 from foundation_lab.simulation.patching.patches import replaced
 from foundation_lab.simulation.patching.time_functions import length_of_sleep
-from foundation_lab.virtual_runtime.threads import leftovers, parked as parked_threads
+from foundation_lab.virtual_runtime.threads import (
+    freezing,
+    held_locks,
+    leftovers,
+    parked as parked_threads,
+)
 from foundation_lab.virtual_runtime.threads.body import FirstThread, ThreadBody, mark_as_ended
 from foundation_lab.virtual_runtime.threads.child_processes import terminate_pool
 from foundation_lab.virtual_runtime.threads.event_loops import loops_of
@@ -41,6 +46,7 @@ from foundation_lab.virtual_runtime.threads.paused_loops import (
     can_be_paused,
     worth_keeping,
 )
+from foundation_lab.virtual_runtime.threads.system_waits import EndlessWatch
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
@@ -63,6 +69,12 @@ LAST_INSTANTS = 100
 A thread that is about to finish needs a few. One that polls forever uses them up in milliseconds.
 """
 
+LAST_TURNS = 10
+"""Turns in which daemons may read their last input, such as the end of a connection.
+
+One or two bring a server back to its `accept`. The limit is for input that never stops.
+"""
+
 LATE_JOBS = 1000
 """Jobs that pools still accept while the end of a block waits for its threads.
 
@@ -79,9 +91,6 @@ _SCHEDULERS: WeakKeyDictionary[Simulation, ThreadScheduler] = WeakKeyDictionary(
 ENDED: deque[str] = deque(maxlen=5)
 """Names of the latest threads that were terminated at the end of their block."""
 
-_ABANDONED: list[Any] = []
-"""Threads and tasks that never resume: if collected, they would run clean-up code at any moment."""
-
 
 class ThreadScheduler:
     """Scheduler of virtual threads, each of which is a process; see `virtual_threads`.
@@ -90,7 +99,7 @@ class ThreadScheduler:
         names: Names of all threads by identifier, also after their end.
         main_ident: Identifier of the real thread that runs the main program and all virtual ones.
         sent_exceptions: By identifier, the exception that a thread raises after its present wait.
-        holders: By the `id` of a real reentrant lock, the thread that acquired it last.
+        listening: Polls the parked threads that wait for files.
         switches: How often a thread was resumed, or has returned control.
         time_slices: Interrupts code that computes for long; only in a suite.
         pools: Pools that have started threads.
@@ -108,11 +117,11 @@ class ThreadScheduler:
     def __init__(self, sim: Simulation, *, blocks_loops: bool = False) -> None:
         self.sim = sim
         self._blocks_loops = blocks_loops
-        self._idents = filterfalse(parked_threads.PARKED.__contains__, count(FIRST_IDENT))
+        self._idents = count(FIRST_IDENT)
         self.main_ident = running_thread()
         self.names: dict[int | None, str] = {}
         self.sent_exceptions: dict[int, Any] = {}
-        self.holders: dict[int, int] = {}
+        self.listening: Watch | None = None
         self.switches = 0
         self.time_slices: TimeSlices | None = None
         self._processes: dict[Process, threading.Thread | None] = {}
@@ -245,7 +254,7 @@ class ThreadScheduler:
         self._refusals += 1
         if self._refusals <= REFUSALS:
             raise GreenletExit
-        _ABANDONED.append(getcurrent())
+        freezing.keep_forever(getcurrent())
         return self.sim.wait("nothing: it was ended")
 
     def sleep(self, seconds: float) -> None:
@@ -273,11 +282,13 @@ class ThreadScheduler:
 
     def start(self, function: Callable[[], object], name: str, thread: Any = None) -> int:
         """Start a virtual thread, and return its identifier."""
-        body = ThreadBody(function, next(self._idents), self)
+        free = (each for each in self._idents if each not in parked_threads.PARKED)
+        body = ThreadBody(function, next(each for each in free if each not in self.names), self)
         if isinstance(thread, FirstThread):
             body.program = thread.program
         if thread is not None and thread.daemon:
             leftovers.note_start(body, thread, self.paused)
+            parked_threads.stop_predecessors(body, thread)
         self._run(body, name, thread)
         return body.ident
 
@@ -299,6 +310,11 @@ class ThreadScheduler:
         for paused in [] if self.is_ending else list(filter(is_needed, self.paused.values())):
             paused.resume()
 
+    def claim(self, lock: object) -> None:
+        """Prepare for a wait for a lock, which a thread of an earlier block may hold for ever."""
+        if parked_threads.PARKED:
+            parked_threads.stop_holder(self, lock)
+
     def _expect_end(self, thread: threading.Thread) -> None:
         self._ends.setdefault(thread, self.sim.wait(f"the thread {thread.name} to end"))
 
@@ -312,6 +328,7 @@ class ThreadScheduler:
             thread._ident = body.ident
             threading._active[body.ident] = thread  # type: ignore[attr-defined]
         daemon = thread is not None and thread.daemon
+        body.is_daemon = daemon or thread is None
         process = body.process = self.sim.process(body, name=name, daemon=daemon)
         self._processes[process] = thread
         if self.starts_lasting or self.running_body in self._lasting.values():
@@ -345,6 +362,7 @@ class ThreadScheduler:
 
         If nothing is due, a join can only end idle pools or report a deadlock, so it still happens.
         """
+        self._stop_listening()  # a poll would count as work
         self._is_abandoned = next_instant(self.sim) < inf
         self.stopped = [
             process.name
@@ -352,6 +370,11 @@ class ThreadScheduler:
             if self._is_abandoned and self._is_awaited(process)
             if not (thread in pools._threads_queues and isinstance(process._target, EndlessWait))
         ]
+
+    def _stop_listening(self) -> None:
+        if self.listening is not None:
+            poller_of(self.sim).remove(self.listening)
+            self.listening = None
 
     def join_all(self) -> None:
         """Wait for all threads but daemons, and end the idle threads of pools.
@@ -468,36 +491,44 @@ class ThreadScheduler:
                 _shut_down_pool_of(thread)
                 self.block(process)
 
-    def end_all(self, run_alone: Callable[..., None]) -> None:
-        """Terminate the remaining threads, except those that outlive the block or are parked."""
+    def end_all(self, run_alone: Callable[..., None], *, has_joined: bool) -> None:
+        """Stop the remaining threads, except those that outlive the block or are parked."""
         self.is_closing = True
         try:
             for process, thread in list(self._processes.items()):
                 must_end = process.is_alive and not (process in self._lasting or _is_idle(process))
                 if thread is not None and must_end and terminate_pool(thread):
                     ENDED.append(process.name)
+            self._stop_listening()
+            if has_joined and not (self._is_disturbed() or self.sim.stopped):
+                self._let_listeners_read()
         finally:
+            self._stop_listening()
             self._end_threads(run_alone)
 
+    def _let_listeners_read(self) -> None:
+        """Let daemons read the input that has arrived, so that it does not concern a later test."""
+        others = [each for each in self._processes if each not in self._lasting]
+        staying = filter(self._can_be_parked, others)
+        waits = [each._target for each in staying if isinstance(each._target, EndlessWatch)]
+        for wait in waits:
+            if not wait.triggered:
+                wait.watch.check()
+        if any(wait.triggered for wait in waits):
+            self._stop_unfinished()
+            self.is_ending = False
+            for _ in range(LAST_TURNS):
+                self.block(0.0)
+
     def _end_threads(self, run_alone: Callable[..., None]) -> None:
-        self.is_ending = True
-        self._lasting = {each: body for each, body in self._lasting.items() if each.is_alive}
-        # The next run of a search must not meet the threads that a disturbance has left behind.
-        may_stay = self._inherited if self._is_disturbed() else self._processes
-        idle, paused = self._survivors(list(may_stay)) if self.keeps_idle else ([], [])
-        kept, self._busy_loops = {*self._lasting, *idle, *paused}, []
-        present = self._processes.copy()
+        kept, paused = self._stop_unfinished()
+        self._busy_loops = []
+        present: dict[Process, Any] = self._processes.copy()
         for process, thread in present.items():
-            if not process.is_alive or process in kept:
-                continue
-            if thread is not None and parked_threads.can_be_parked(process):
+            if process.is_alive and process not in kept:
                 parked_threads.ParkedThread(process, thread, run_alone)
-            else:
-                self._terminate(process, thread)
-        parked_threads.end_needless(self)
-        for process, thread in list(self._processes.items()):
-            if process not in present:  # started by the clean-up code of a terminated thread
-                self._terminate(process, thread)
+        parked_threads.stop_needless(self)
+        held_locks.forget_released()
         for process in paused:  # last, because the clean-up code above may have used the loops
             if process._generator not in self.paused:
                 PausedLoop(process._generator, present[process])
@@ -510,6 +541,58 @@ class ThreadScheduler:
         if kept:
             _SCHEDULERS[self.sim] = self
 
+    def _stop_unfinished(self) -> tuple[set[Process], list[Any]]:
+        """Stop the threads that can neither stay nor be parked.
+
+        Returns:
+            The threads that stay on this clock, and those of them whose loops must be paused.
+        """
+        self.is_ending = True
+        self._lasting = {each: body for each, body in self._lasting.items() if each.is_alive}
+        # The next run of a search must not meet the threads that a disturbance has left behind.
+        may_stay = self._inherited if self._is_disturbed() else self._processes
+        idle, paused = self._survivors(list(may_stay)) if self.keeps_idle else ([], [])
+        kept = {*self._lasting, *idle, *paused}
+        while unfinished := self._unfinished(kept):
+            daemons = [each for each in unfinished if each.daemon]
+            # Daemons go first, because the clean-up code of other threads may need their locks.
+            if daemons:
+                self._stop_daemons(daemons)
+            else:
+                for process in unfinished:
+                    self._terminate(process)
+        return {each for each in kept if each.is_alive}, paused
+
+    def _unfinished(self, kept: set[Process]) -> list[Process]:
+        others = [each for each in self._processes if each.is_alive and each not in kept]
+        return [each for each in others if not self._can_be_parked(each)]
+
+    def _stop_daemons(self, daemons: list[Process]) -> None:
+        """Stop daemons, and those that queue for their locks, which are just as unfinished."""
+        others = [each for each in self._processes if each.daemon and each not in self._lasting]
+        waiting = [each for each in others if each.is_alive and _awaits_a_lock(each)]
+        while daemons:
+            for process in daemons:
+                self._terminate(process)
+            daemons = [each for each in waiting if each.is_alive and not _awaits_a_lock(each)]
+
+    def _can_be_parked(self, process: Any) -> bool:
+        """Return whether a thread is a daemon that waits for work, and can do it on any clock."""
+        body, wait = process._generator, process._target
+        if not (process.is_alive and process.daemon and isinstance(wait, EndlessWait)):
+            return False
+        if isinstance(wait, EndlessWatch):
+            if body.loop is not None:
+                return False
+            body.close_stacks()  # they would keep a socket open that the program has closed
+            is_in_memory = any(map(poller_of(self.sim).peers.is_in_memory, wait.files))
+            if wait.has_lost_a_file() or (is_in_memory and not self.keeps_idle):
+                return False
+        elif wait.triggered:
+            return False
+        is_disturbed = self._is_disturbed() and not body.was_parked
+        return (body.loop is None and not is_disturbed) or body.is_of_a_library()
+
     def _survivors(self, threads: list[Process]) -> tuple[list[Process], list[Any]]:
         """Return the daemons that stay as they are, and those that stay with a paused loop."""
         # A loop that has only just settled is paused too, so that other clocks see it as closed.
@@ -518,13 +601,24 @@ class ThreadScheduler:
         idle = [each for each in threads if _is_idle(each) and each not in paused]
         return idle, worth_keeping(paused)
 
-    def _terminate(self, process: Any, thread: threading.Thread | None) -> None:
-        """End a thread and close its event loop, which would accept work that is never done."""
+    def _terminate(self, process: Any) -> None:
+        """End a thread: freeze a daemon, and raise an exception in any other."""
+        body, thread = process._generator, self._processes[process]
         ENDED.append(process.name)
-        if process._generator in self.paused:
-            self.paused[process._generator].resume()
-        leftovers.remember(process._generator, thread)
+        if body in self.paused:
+            self.paused[body].resume()
+        leftovers.remember(body, thread)
         _cancel_jobs_of(thread)
+        if body.is_daemon and body._begun:
+            freezing.freeze_thread(self, process, thread)
+            freezing.release_holdings(self, body)
+        else:
+            self._unwind(process)
+        if thread is not None:  # a thread that has not run yet does not do this itself
+            mark_as_ended(thread)
+
+    def _unwind(self, process: Any) -> None:
+        """Raise `GreenletExit` in a thread, and close its event loop."""
         self._refusals = 0
         begun = process._generator._begun
         # A thread that has not begun may be meant to run any loop that has not run yet.
@@ -532,14 +626,12 @@ class ThreadScheduler:
             one for one in loops_of(self.sim) if one.is_running() or not (begun or one.has_run)
         ]
         if process._generator.loop is not None:
-            _ABANDONED.extend(asyncio.all_tasks(process._generator.loop))
+            freezing.keep_forever(asyncio.all_tasks(process._generator.loop))
         process.deliver(GreenletExit())
+        self._processes.pop(process, None)  # it may have been abandoned
         for loop in loops:
             if not loop.is_running():
-                _ABANDONED.extend(loop.pending_tasks())
-                loop.abandon()
-        if thread is not None:  # a thread that has not run yet does not do this itself
-            mark_as_ended(thread)
+                freezing.close_loop(loop)
 
 
 def _shut_down_pool_of(thread: threading.Thread | None) -> None:
@@ -560,4 +652,15 @@ def _is_idle(process: Process) -> bool:
     """Return whether a thread is a daemon that waits for work, with no timeout or timer."""
     target = process._target
     is_idle_loop = isinstance(target, Idle) and not target.loop.scheduled_handles()
-    return process.is_alive and process.daemon and (is_idle_loop or isinstance(target, EndlessWait))
+    return process.is_alive and process.daemon and (is_idle_loop or type(target) is EndlessWait)
+
+
+def _awaits_a_lock(process: Process) -> bool:
+    """Return whether a thread waits without a timeout, not for a file, and so far in vain."""
+    wait = process._target
+    if isinstance(wait, EndlessWatch):
+        if wait.files:
+            return False
+        if not wait.triggered:
+            wait.watch.check()
+    return isinstance(wait, EndlessWait) and not wait.triggered

@@ -18,7 +18,7 @@ from typing import Any, Final
 from foundation_lab.simulation.asyncio_loop.poller import Watch
 from foundation_lab.simulation.patching.c_functions import is_supported
 from foundation_lab.simulation.patching.patches import MethodsInC, Patch
-from foundation_lab.virtual_runtime.threads.locks import VirtualLock
+from foundation_lab.virtual_runtime.threads.locks import VirtualLock, exit_stack_of_thread
 from foundation_lab.virtual_runtime.threads.real_loops import OlderLoop
 from foundation_lab.virtual_runtime.threads.system_waits import Waits
 from foundation_lab.virtual_runtime.wrappers import in_place_of
@@ -76,21 +76,25 @@ def _wait_for_put(queue: Any, timeout: float) -> bool:
     lock, waiters, others = VirtualLock(), _WAITERS.setdefault(id(queue), deque()), OlderLoop()
     hold = others or None
     watch = Watch(check, hold=lambda: hold)
-    lock.acquire()
-    waiters.append(lock)
-    waits.poller.add(watch)
-    try:
-        return lock.acquire(timeout=timeout)
-    except BaseException:
-        if lock not in waiters:  # another thread gets the item that has woken this one
-            _wake_one(queue)
-        raise
-    finally:
+
+    def leave() -> None:
         waits.poller.remove(watch)
         with suppress(ValueError):
             waiters.remove(lock)
         if not waiters and _WAITERS.get(id(queue)) is waiters:
             del _WAITERS[id(queue)]
+
+    lock.acquire()
+    waiters.append(lock)
+    waits.poller.add(watch)
+    with exit_stack_of_thread() as stack:
+        stack.callback(leave)
+        try:
+            return lock.acquire(timeout=timeout)
+        except BaseException:
+            if lock not in waiters:  # another thread gets the item that has woken this one
+                _wake_one(queue)
+            raise
 
 
 _METHODS: Final = [

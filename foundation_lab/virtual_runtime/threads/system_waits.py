@@ -18,13 +18,15 @@ from functools import partial
 from math import inf
 from typing import TYPE_CHECKING, Any, ClassVar, Final
 
+from foundation_lab.simulation.asyncio_loop.peers import borrowed, inode_of
 from foundation_lab.simulation.asyncio_loop.poller import PATIENCE, Hold, Watch, poller_of
 from foundation_lab.simulation.kernel.process import Process
 from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.simulation.patching import dispatch as clock_dispatch
 from foundation_lab.simulation.patching.originals import fcntl, running_thread
 from foundation_lab.simulation.patching.patches import replaced
-from foundation_lab.virtual_runtime.threads.locks import VirtualLock
+from foundation_lab.virtual_runtime.threads.held_locks import Holder, note_holder
+from foundation_lab.virtual_runtime.threads.locks import EndlessWait, VirtualLock, running_body
 from foundation_lab.virtual_runtime.wrappers import in_place_of
 
 if TYPE_CHECKING:
@@ -104,6 +106,8 @@ class Waits:
             timeout: Seconds, or ``None`` for no limit.
             is_outside: Whether another process is known to answer; the timeout is real then.
         """
+        if Waits.active not in {None, self}:  # the caller has outlived the block of its last wait
+            return Waits.active.for_files(ask, files, timeout, is_outside=is_outside)
         key = tuple(files)
         # A thread that polls in vain continues its hold, so that the hold ends at some time.
         hold = self._unanswered.pop(key, None) or Hold(PATIENCE if _is_in_a_thread() else inf)
@@ -115,7 +119,8 @@ class Waits:
         wait = partial(self.until, files=lambda: key, hold=hold_if_outside)
         if is_outside:
             end = inf if timeout is None else _real_now() + timeout
-            wait(lambda: ask() or _real_now() > end, None, "another process")
+            limit = None if timeout is None else inf
+            wait(lambda: ask() or _real_now() > end, limit, "another process")
             result = ask()
         else:
             result = wait(ask, timeout, "a socket or pipe")
@@ -124,12 +129,14 @@ class Waits:
         return result
 
     def until(self, ask: Callable[[], Any], timeout: float | None, what: str, **parts: Any) -> Any:
-        """Block until `ask` returns something true, and return it; `parts` are those of `Watch`."""
+        """Block until `ask` returns something true, and return it; `parts` are those of `Watch`.
+
+        An infinite `timeout` stands for one that `ask` checks itself.
+        """
         result = ask()
         if result or (timeout is not None and timeout <= 0):
             return result
         sim = self.sim
-        woken = sim.wait(what)
 
         def wake() -> None:
             if not woken.triggered:
@@ -146,13 +153,17 @@ class Waits:
                 wake()
 
         watch = Watch(check, **parts)
-        timer = None if timeout is None else Timer(sim, sim.now + timeout, wake, last=True)
+        timer = None
+        if timeout is not None and timeout < inf:
+            timer = Timer(sim, sim.now + timeout, wake, last=True)
 
         def stop_waiting() -> None:
             self.poller.remove(watch)
             if timer is not None:
                 timer.cancel()
 
+        is_idle = timeout is None and (body := running_body()) is not None and body.process.daemon
+        woken = EndlessWatch(sim, what, watch) if is_idle else sim.wait(what)
         woken.on_abandon = stop_waiting
         self.poller.add(watch)
         try:
@@ -160,6 +171,31 @@ class Waits:
         finally:
             stop_waiting()
         return result or ask()
+
+
+class EndlessWatch(EndlessWait):
+    """A daemon's wait without a timeout for something that has to be polled.
+
+    Attributes:
+        watch: Polls it.
+        files: The identity of each file by its descriptor; none for a lock or a process.
+    """
+
+    def __init__(self, sim: Simulation, description: str, watch: Watch) -> None:
+        super().__init__(sim, description)
+        self.watch = watch
+        self.files = {file: _identity_of(file) for file in watch.files()}
+
+    def has_lost_a_file(self) -> bool:
+        """Return whether one of its files was closed; the number may be another file's by now."""
+        return any(_identity_of(file) != known for file, known in self.files.items())
+
+
+def _identity_of(file: int) -> object:
+    if sys.platform != "linux":  # sockets have no inode
+        with suppress(OSError, ValueError), borrowed(file) as sock:
+            return sock.getsockname()
+    return inode_of(file)
 
 
 def cooperative(place: Any, name: str, wait: Callable[..., Any]) -> Patch:
@@ -242,9 +278,9 @@ def _select(waits: Waits, real: Any, *args: Any) -> Any:
 def _select_of_selector(waits: Waits, real: Any, selector: Any, timeout: Any = None) -> Any:
     if timeout is not None and timeout <= 0:
         return real(selector, timeout)
-    if _is_in_a_thread():  # it may spin on a file that another thread is to read, as a `Pool` does
-        waits.block(0.0)
     frame, ask = sys._getframe(2), partial(real, selector, 0)
+    if _is_in_a_thread() and (timeout is not None or ask()):
+        waits.block(0.0)  # it may spin on a file that another thread is to read, as a `Pool` does
     if frame.f_code is _SERVE_FOREVER and timeout is not None:
         return _wait_for_a_client(waits, ask, frame.f_locals["self"], timeout)
     caller = frame.f_globals.get("__name__")
@@ -330,7 +366,20 @@ def _lock(waits: Waits, real: Any, file: Any, operation: int, *region: int) -> N
     if operation & fcntl.LOCK_UN:
         _HELD.pop(descriptor_of(file), None)
     elif real.__name__ == "flock":  # a lock of `lockf` excludes only other processes
-        _HELD[descriptor_of(file)] = os.fstat(descriptor_of(file))
+        _note_flock(descriptor_of(file), real)
+
+
+def _note_flock(file: int, flock: Any) -> None:
+    status = _HELD[file] = os.fstat(file)
+
+    def is_held() -> bool:
+        return _HELD.get(file) is status and inode_of(file) == status.st_ino
+
+    def release() -> None:
+        del _HELD[file]
+        flock(file, fcntl.LOCK_UN)
+
+    note_holder(file, Holder(running_body(), is_held, release))
 
 
 def _is_held_here(file: int) -> bool:

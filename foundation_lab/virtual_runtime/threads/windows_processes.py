@@ -56,7 +56,8 @@ if sys.platform == "win32":  # pragma: no cover
 
     def _wait_for_handles(waits: Waits, real: Any, handles: Any, milliseconds: int) -> Any:
         # Let others run: one thread of a pool repeats this until another has read the result.
-        waits.block(waits.sim.timeout(0))
+        if milliseconds != _winapi.INFINITE or real(handles, 0):
+            waits.block(waits.sim.timeout(0))
         if not milliseconds:
             return real(handles, 0)
         timeout = None if milliseconds == _winapi.INFINITE else milliseconds / 1000

@@ -85,3 +85,53 @@ def test_threads_of_an_unchanged_test_that_need_no_time_end_in_silence(pytester,
     daemon = "threading.Thread(target=time.sleep, args=[9], daemon=True).start()"
     pytester.makepyfile(UNCHANGED.replace("START", f"{daemon}; {start}"))
     run_pytest(pytester, "--lab-virtual").assert_outcomes(passed=1, warnings=0)
+
+
+DAEMON = """
+import os, threading, time
+from unittest import mock
+
+LOCK = threading.Lock()
+
+def serve():
+    with LOCK:
+        try:
+            time.sleep(1000)
+        finally:
+            os.remove("orders.txt")
+
+def test_it(FIXTURES):
+    assert not LOCK.locked()
+    with mock.patch("os.remove"):
+        threading.Thread(target=serve, daemon=True).start()
+        time.sleep(1)
+"""
+
+MODES = [("virtual_time", "--lab-seeds=2"), ("", "--lab-virtual"), ("", "--lab-search=5")]
+
+
+@pytest.mark.parametrize(("fixtures", "option"), MODES)
+def test_an_unfinished_daemon_releases_its_lock_and_does_not_clean_up(pytester, fixtures, option):
+    orders = pytester.maketxtfile(orders="real data")
+    pytester.makepyfile(DAEMON.replace("FIXTURES", fixtures))
+    assert run_pytest(pytester, option).ret == 0
+    assert orders.exists()
+
+
+PIPES = """
+import multiprocessing, pytest
+from concurrent.futures import ProcessPoolExecutor
+
+@pytest.mark.parametrize("number", [1, 2])
+def test_it(number, FIXTURES):
+    ours, theirs = multiprocessing.Pipe()
+    with ours, theirs, ProcessPoolExecutor(1) as pool:
+        pool.submit(theirs.send, number).result(timeout=20)
+        assert ours.recv() == number
+"""
+
+
+@pytest.mark.parametrize(("fixtures", "options"), [("virtual_time", []), ("", ["--lab-virtual"])])
+def test_each_test_can_hand_a_pipe_to_a_pool_of_processes(pytester, fixtures, options):
+    pytester.makepyfile(PIPES.replace("FIXTURES", fixtures))
+    pytester.runpytest_subprocess(*options, timeout=60).assert_outcomes(passed=2)

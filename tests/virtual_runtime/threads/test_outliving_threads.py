@@ -22,7 +22,7 @@ from foundation_lab.virtual_runtime.threads.patching import locks_for_all_thread
 from foundation_lab.virtual_runtime.threads.real_loops import OlderThreads
 from foundation_lab.virtual_runtime.threads.scheduler import LATE_JOBS
 from tests.platforms import needs
-from tests.virtual_runtime.blocks import in_a_real_thread, started
+from tests.virtual_runtime.blocks import in_a_real_thread, started, suite
 
 LIBRARY = """
 def serve(jobs, ends):
@@ -50,6 +50,10 @@ class Worker:
         answer = Future()
         self.jobs.put(lambda: answer.set_result(function()))
         return answer.result()
+
+    def is_frozen(self):
+        with virtual_time(Simulation()):
+            return not (self.thread.is_alive() or self.ends)
 
 
 @pytest.fixture(autouse=True)
@@ -104,7 +108,7 @@ def test_work_from_the_garbage_collector_ends_it(worker):
         del client
         gc.collect(0)
         time.sleep(1)
-    assert worker.ends == ["ended"]
+    assert worker.is_frozen()
 
 
 def test_only_the_latest_daemons_are_kept(worker, monkeypatch):
@@ -112,14 +116,14 @@ def test_only_the_latest_daemons_are_kept(worker, monkeypatch):
     with virtual_time(Simulation()):
         later = Worker()
         time.sleep(1)
-    assert (worker.ends, later.ends) == (["ended"], [])
+    assert (worker.is_frozen(), later.is_frozen()) == (True, False)
 
 
 def test_at_most_64_daemons_are_kept():
     with virtual_time(Simulation()):
         workers = [Worker() for _ in range(65)]
         time.sleep(1)
-    assert [worker.ends for worker in workers] == [["ended"]] + [[]] * 64
+    assert [parked_threads.is_parked(each.thread) for each in workers] == [False] + [True] * 64
 
 
 def test_work_from_a_real_thread_ends_it_with_the_next_block(worker):
@@ -127,7 +131,7 @@ def test_work_from_a_real_thread_ends_it_with_the_next_block(worker):
     assert worker.ends == []
     with virtual_time(Simulation()):
         pass
-    assert worker.ends == ["ended"]
+    assert worker.is_frozen()
 
 
 def test_work_from_a_thread_that_is_being_terminated_ends_it(worker):
@@ -137,36 +141,16 @@ def test_work_from_a_thread_that_is_being_terminated_ends_it(worker):
         finally:
             worker.jobs.put(lambda: worker.ends.append("worked"))
 
+    with suite():
+        started(work)
+    assert worker.is_frozen()
+
+
+def test_a_daemon_of_a_library_that_is_at_work_ends_with_its_block(worker):
     with virtual_time(Simulation()):
-        started(work, daemon=True)
+        worker.jobs.put(partial(time.sleep, 60))
         time.sleep(1)
-    assert worker.ends == ["ended"]
-
-
-@pytest.mark.parametrize(
-    "wait",
-    [partial(time.sleep, 60), lambda: threading.Event().wait()],
-    ids=["with a timeout", "in code of the user"],
-)
-def test_a_daemon_of_a_library_that_is_at_work_ends_with_its_block(worker, wait):
-    with virtual_time(Simulation()):
-        worker.jobs.put(wait)
-        time.sleep(1)
-    assert worker.ends == ["ended"]
-
-
-def test_a_daemon_that_only_waits_for_a_queue_is_not_kept():
-    with virtual_time(Simulation()):
-        thread = started(queue.Queue().get, daemon=True)
-        time.sleep(1)
-    assert not parked_threads.is_parked(thread)
-
-
-def test_an_idle_daemon_of_the_user_ends_with_its_block():
-    with virtual_time(Simulation()):
-        worker = Worker(__file__)
-        time.sleep(1)
-    assert worker.ends == ["ended"]
+    assert worker.is_frozen()
 
 
 @needs("os.fork")

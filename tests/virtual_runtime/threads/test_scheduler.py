@@ -9,7 +9,6 @@ import queue
 import signal
 import threading
 import time
-import weakref
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
 
@@ -22,7 +21,7 @@ from foundation_lab.simulation.asyncio_loop.poller import Hold, Watch, poller_of
 from foundation_lab.simulation.patching import originals
 from foundation_lab.testing import virtual_time
 from foundation_lab.virtual_runtime.threads.locks import VirtualLock
-from foundation_lab.virtual_runtime.threads.scheduler import _ABANDONED, ENDED
+from foundation_lab.virtual_runtime.threads.scheduler import ENDED
 from tests.virtual_runtime.blocks import in_a_real_thread, in_a_thread, started, suite
 
 # -- start -----------------------------------------------------------------------------------------
@@ -212,9 +211,9 @@ def test_terminated_thread_that_keeps_waiting_is_abandoned_after_100_refusals():
             refusals[name] += 1
 
     refusals = {"a": -1, "b": -1}  # the first exception is the termination
-    with virtual_time(Simulation()) as sim:
+    with suite() as sim:
         for name in refusals:
-            started(stubborn, name, daemon=True)
+            started(stubborn, name)
         time.sleep(1)
     assert (refusals, sim.now) == ({"a": 100, "b": 100}, 1)
 
@@ -359,18 +358,6 @@ def test_error_of_pytest_timeout_in_a_thread_is_raised_in_the_main_program():
         started(handler).join()
 
 
-def test_tasks_of_a_terminated_thread_never_run_their_cleanup():
-    async def work():
-        await asyncio.sleep(60)
-
-    with virtual_time(Simulation()):
-        loop = asyncio.new_event_loop()
-        task = weakref.ref(loop.create_task(work()))
-        started(loop.run_forever, daemon=True)
-        time.sleep(1)
-    assert task() in _ABANDONED  # the garbage collector would close its coroutine
-
-
 def test_thread_that_the_cleanup_of_a_terminated_one_starts_is_terminated_too():
     def work():
         try:
@@ -380,7 +367,7 @@ def test_thread_that_the_cleanup_of_a_terminated_one_starts_is_terminated_too():
 
     with suite() as sim:
         late = []
-        started(work, daemon=True)
+        started(work)
     assert late[0] not in threading.enumerate()
     assert sim.living() == []
 

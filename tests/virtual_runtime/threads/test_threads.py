@@ -415,7 +415,7 @@ def test_stopping_the_simulation_interrupts_the_waiting_main_program(sim: Simula
         sleep(5)
 
 
-def test_block_end_joins_threads_and_terminates_daemons() -> None:
+def test_block_end_joins_threads_and_freezes_daemons() -> None:
     log: list[object] = []
 
     def daemon() -> None:
@@ -432,7 +432,7 @@ def test_block_end_joins_threads_and_terminates_daemons() -> None:
     with virtual_threads(sim):
         start(daemon, daemon=True)
         start(work)
-    assert log == ["work done", "daemon ended"]
+    assert log == ["work done"]
     assert sim.now == 5
 
 

@@ -1,7 +1,8 @@
 """Stops threads and event loops for good, without running another line of their code.
 
 Python can end a greenlet or a coroutine only by raising an exception in it, which runs its
-``finally`` blocks. So they stay suspended, and their memory is never freed.
+``finally`` blocks. So they stay suspended, and their memory is never freed. This happens to the
+threads of a host that crashes, and to the daemons that are unfinished at the end of their block.
 """
 
 from __future__ import annotations
@@ -9,25 +10,33 @@ from __future__ import annotations
 import asyncio
 import ctypes
 import gc
+import multiprocessing.synchronize
+import socketserver
 import threading
 from contextlib import suppress
 from functools import partial
-from traceback import walk_stack
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Final
 
+from foundation_lab.simulation.asyncio_loop.loop import VirtualLoop
 from foundation_lab.simulation.asyncio_loop.tasks import EventFuture
 from foundation_lab.simulation.kernel.process import ABANDONED
 from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.simulation.kernel.waiting import Wait, trigger
+from foundation_lab.simulation.patching.patches import replaced
 from foundation_lab.simulation.termination import end_process
 from foundation_lab.virtual_runtime.threads.body import mark_as_ended
 from foundation_lab.virtual_runtime.threads.event_loops import forget_loop
+from foundation_lab.virtual_runtime.threads.held_locks import release_all
 
 if TYPE_CHECKING:
     from types import FrameType
 
-    from foundation_lab.simulation.asyncio_loop.loop import VirtualLoop
+    from foundation_lab.virtual_runtime.threads.body import ThreadBody
     from foundation_lab.virtual_runtime.threads.scheduler import ThreadScheduler
+
+_IN_A_CONDITION: Final = threading.Condition.wait.__code__
+_IN_A_SHARED_CONDITION: Final = multiprocessing.synchronize.Condition.wait.__code__
+_IN_A_SERVER: Final = socketserver.BaseServer.serve_forever.__code__
 
 
 def freeze_thread(scheduler: ThreadScheduler, process: Any, thread: Any) -> None:
@@ -39,7 +48,7 @@ def freeze_thread(scheduler: ThreadScheduler, process: Any, thread: Any) -> None
     if body is scheduler.running_body:
         Timer(sim, sim.now, partial(end_process, sim, process), first=True)
     else:
-        leave_queues(process._target, body._green.gr_frame)
+        leave_queues(process._target, body.frames())
         end_process(sim, process)
     if thread is not None:
         trigger(scheduler.end_of(thread))
@@ -65,6 +74,32 @@ def freeze_loop(loop: VirtualLoop) -> None:
     forget_loop(loop)
 
 
+def release_holdings(scheduler: ThreadScheduler, body: ThreadBody) -> None:
+    """Free what later code may need of a frozen thread: its locks, its server and its loop."""
+    keep_forever(body)
+    body.close_stacks()
+    with replaced([(scheduler, "running_body", body)]):
+        release_all(body)
+    for frame in body.frames():
+        if frame.f_code is _IN_A_SERVER:  # `shutdown` would wait for ever
+            frame.f_locals["self"]._BaseServer__is_shut_down.set()
+    if body.loop is not None:
+        close_loop(body.loop)
+
+
+def close_loop(loop: Any) -> None:
+    """Close a loop whose thread is gone, since it would accept work that is never done."""
+    keep_forever(asyncio.all_tasks(loop))
+    loop._thread_id = None
+    if isinstance(loop, VirtualLoop):
+        keep_forever([gc.get_referents(handle) for handle in loop.scheduled_handles()])
+        loop.freeze()
+        loop.abandon()
+    else:
+        keep_forever((list(loop._ready), list(loop._scheduled)))
+        loop.close()
+
+
 def keep_forever(thing: object) -> None:
     """Keep an object even when the interpreter exits, which would finalise one in a variable."""
     ctypes.pythonapi.Py_IncRef(ctypes.py_object(thing))
@@ -75,17 +110,24 @@ def files_of(selector: Any) -> list[object]:
     return [] if selector is None else list((selector.get_map() or {}).values())
 
 
-def leave_queues(target: object, innermost: FrameType | None) -> None:
+def leave_queues(target: object, frames: list[FrameType]) -> None:
     """Withdraw a waiting thread, so that a lock or a notification goes to a living one.
 
     Args:
         target: The event for which it waits.
-        innermost: Its innermost frame; ``None`` if it has not begun.
+        frames: Its frames; none if it has not begun.
     """
     if isinstance(target, Wait) and target.on_abandon is not None:
         target.on_abandon()
-    for frame, _ in walk_stack(innermost) if innermost is not None else ():
-        if frame.f_code is threading.Condition.wait.__code__:
+    for frame in frames:
+        if frame.f_code is _IN_A_CONDITION:
             variables = frame.f_locals
             with suppress(KeyError, ValueError):
                 variables["self"]._waiters.remove(variables["waiter"])
+        elif frame.f_code is _IN_A_SHARED_CONDITION:  # `notify` waits for each sleeper to wake up
+            frame.f_locals["self"]._woken_count.release()
+
+
+def awaited_condition(frames: list[FrameType]) -> Any:
+    """Return the `threading.Condition` in which a thread waits, or ``None``."""
+    return next((each.f_locals["self"] for each in frames if each.f_code is _IN_A_CONDITION), None)
