@@ -67,8 +67,12 @@ def terminate_pool(thread: Any) -> bool:
             executor.shutdown(wait=False)
         thread.join()
         return True
-    target = getattr(thread, "_target", None)
-    if getattr(target, "__qualname__", None) != "Pool._handle_results":
+    target: Any = getattr(thread, "_target", None)
+    name = getattr(target, "__qualname__", None)
+    if name == "_ResourceSharer._serve" and not target.__self__._cache:
+        # It hands pipes to other processes. Parked, it could not serve a test in real time.
+        target.__self__._afterfork()  # this closes its socket, and the next use starts a new thread
+    if name != "Pool._handle_results":
         return False
     for finalizer in list(vars(multiprocessing.util)["_finalizer_registry"].values()):
         if any(argument is thread for argument in finalizer._args or ()):

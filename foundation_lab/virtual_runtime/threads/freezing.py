@@ -7,17 +7,22 @@ threads of a host that crashes, and to the daemons that are unfinished at the en
 
 from __future__ import annotations
 
+import _socket
 import asyncio
 import ctypes
 import gc
 import multiprocessing.synchronize
 import socketserver
+import sys
 import threading
 from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
+from weakref import WeakSet
 
+from foundation_lab._user_code.own_code import PRODUCT
 from foundation_lab.simulation.asyncio_loop.loop import VirtualLoop
+from foundation_lab.simulation.asyncio_loop.peers import Socket
 from foundation_lab.simulation.asyncio_loop.tasks import EventFuture
 from foundation_lab.simulation.kernel.process import ABANDONED
 from foundation_lab.simulation.kernel.timer import Timer
@@ -27,12 +32,20 @@ from foundation_lab.simulation.termination import end_process
 from foundation_lab.virtual_runtime.threads.body import mark_as_ended
 from foundation_lab.virtual_runtime.threads.event_loops import forget_loop
 from foundation_lab.virtual_runtime.threads.held_locks import release_all
+from foundation_lab.virtual_runtime.threads.reachability import ids_in_use
 
 if TYPE_CHECKING:
+    from collections.abc import Iterable
     from types import FrameType
 
     from foundation_lab.virtual_runtime.threads.body import ThreadBody
     from foundation_lab.virtual_runtime.threads.scheduler import ThreadScheduler
+
+MOST_SOCKETS: Final = 64
+"""Open sockets of frozen threads before the unused ones are closed; macOS allows 256 files."""
+
+_SOCKETS: Final[WeakSet[Any]] = WeakSet()
+"""The sockets of the threads that were frozen since then."""
 
 _IN_A_CONDITION: Final = threading.Condition.wait.__code__
 _IN_A_SHARED_CONDITION: Final = multiprocessing.synchronize.Condition.wait.__code__
@@ -74,17 +87,54 @@ def freeze_loop(loop: VirtualLoop) -> None:
     forget_loop(loop)
 
 
-def release_holdings(scheduler: ThreadScheduler, body: ThreadBody) -> None:
+def release_holdings(scheduler: ThreadScheduler, body: ThreadBody, thread: Any) -> None:
     """Free what later code may need of a frozen thread: its locks, its server and its loop."""
     keep_forever(body)
     body.close_stacks()
     with replaced([(scheduler, "running_body", body)]):
         release_all(body)
     for frame in body.frames():
+        _SOCKETS.update(_sockets_in(frame))
         if frame.f_code is _IN_A_SERVER:  # `shutdown` would wait for ever
             frame.f_locals["self"]._BaseServer__is_shut_down.set()
     if body.loop is not None:
         close_loop(body.loop)
+    _forget_the_simulation(body)
+    if thread is not None:
+        thread._invoke_excepthook = None  # the hook of a race search refers to its whole run
+
+
+def close_unused_sockets(living: Iterable[ThreadBody]) -> None:
+    """Close the sockets that only frozen threads have: a search could use up all files."""
+    if sum(each.fileno() >= 0 for each in _SOCKETS) >= MOST_SOCKETS:
+        in_use = ids_in_use(frame for body in living for frame in body.frames())
+        for sock in [each for each in _SOCKETS if id(each) not in in_use]:
+            _socket.socket.close(sock)  # not a method of the program's own subclass
+        _SOCKETS.clear()
+
+
+def _sockets_in(frame: FrameType) -> list[Any]:
+    """Return the sockets in the variables of a function, and in the attributes of its object."""
+    variables = frame.f_locals
+    values = [*variables.values(), *gc.get_referents(variables.get("self"))]
+    values += gc.get_referents(*(each for each in values if type(each) is dict))
+    return [each for each in values if issubclass(type(each), Socket)]
+
+
+def _forget_the_simulation(body: ThreadBody) -> None:
+    """Clear the variables of the runtime in a frozen thread; the user's might have finalizers.
+
+    They lead to the simulation and its recording, of which a race search makes hundreds per test.
+    """
+    for frame in body.frames():
+        code, variables = frame.f_code, frame.f_locals
+        if str(frame.f_globals.get("__name__")).startswith(PRODUCT):
+            for name in {*code.co_varnames, *code.co_cellvars} & variables.keys():
+                if type(variables[name]).__module__.startswith(PRODUCT):
+                    variables[name] = None
+            if sys.version_info < (3, 13):  # `f_locals` is a copy
+                ctypes.pythonapi.PyFrame_LocalsToFast(ctypes.py_object(frame), 0)
+    body.process = None
 
 
 def close_loop(loop: Any) -> None:

@@ -27,6 +27,7 @@ from foundation_lab._user_code.bytecode import with_inner_code
 from foundation_lab._user_code.own_code import PRODUCT
 from foundation_lab.simulation.asyncio_loop.tasks import OURS, is_user_code
 from foundation_lab.simulation.ending.user_code import UserCode
+from foundation_lab.virtual_runtime.threads.reachability import ids_in_use
 
 if TYPE_CHECKING:
     from types import FrameType
@@ -97,7 +98,7 @@ class Leftover:
 
     def is_discarded(self) -> bool:
         """Return whether it served an object, such as a mailer, that no code can use any more."""
-        if self._owner is not None and not _is_in_use(self._owner):
+        if self._owner is not None and id(self._owner()) not in ids_in_use():
             self._is_discarded, self._owner = True, None
         return self._is_discarded
 
@@ -211,25 +212,6 @@ def _event_names_in(code: CodeType) -> list[str]:
     endings = [""] if "emit" in code.co_names else []
     endings += [".start", ".stop", ".exception"] if "span" in code.co_names else []
     return [text + ending for text in dotted for ending in endings]
-
-
-def _is_in_use(owner: ref[Any]) -> bool:
-    """Return whether an object can be reached from a module or from a running function.
-
-    A frozen thread keeps its objects alive for ever, so a garbage collection cannot tell. But the
-    frames of a suspended greenlet are hidden from `gc.get_referents`.
-    """
-    if owner() is None:
-        return False
-    stacks = [walk_stack(innermost) for innermost in sys._current_frames().values()]
-    callers = [frame for frame, _ in chain(*stacks) if frame.f_globals is not globals()]
-    level = [sys.modules, *(dict(frame.f_locals) for frame in callers)]
-    target, seen = id(owner()), set[int]()
-    while level and target not in seen:
-        unseen = {id(each): each for each in level if id(each) not in seen}
-        seen.update(unseen)
-        level = list(filter(gc.is_tracked, gc.get_referents(*unseen.values())))
-    return target in seen
 
 
 def _length(queue: Any) -> int:

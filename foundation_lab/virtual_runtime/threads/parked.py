@@ -172,7 +172,7 @@ class ParkedThread:
         self.wait.on_release = lambda: None
         leftovers.remember(self.body, self.thread)
         leave_queues(self.wait, self.body.frames())
-        release_holdings(scheduler, self.body)
+        release_holdings(scheduler, self.body, self.thread)
         for each in (scheduler, self.body.scheduler):
             trigger(each.end_of(self.thread))
 

@@ -10,7 +10,7 @@ from collections import deque
 from itertools import count
 from math import inf
 from typing import TYPE_CHECKING, Any
-from weakref import WeakKeyDictionary, WeakSet
+from weakref import WeakKeyDictionary, WeakSet, ref
 
 from greenlet import GreenletExit, getcurrent
 
@@ -49,7 +49,7 @@ from foundation_lab.virtual_runtime.threads.paused_loops import (
 from foundation_lab.virtual_runtime.threads.system_waits import EndlessWatch
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
+    from collections.abc import Callable, Iterable, Iterator
 
     from foundation_lab.simulation.engine import Simulation
     from foundation_lab.virtual_runtime.threads.time_slices import TimeSlices
@@ -115,7 +115,7 @@ class ThreadScheduler:
     """
 
     def __init__(self, sim: Simulation, *, blocks_loops: bool = False) -> None:
-        self.sim = sim
+        self._sim = ref(sim)
         self._blocks_loops = blocks_loops
         self._idents = count(FIRST_IDENT)
         self.main_ident = running_thread()
@@ -142,6 +142,11 @@ class ThreadScheduler:
         self._refusals = 0
         self._late_jobs = 0
         self._shut_pools: WeakSet[Any] | None = None
+
+    @property
+    def sim(self) -> Simulation:
+        """The simulation. The reference is weak, since a frozen thread keeps this object alive."""
+        return self._sim()  # type: ignore[return-value]
 
     @classmethod
     def on(cls, sim: Simulation, *, blocks_loops: bool) -> ThreadScheduler:
@@ -540,6 +545,9 @@ class ThreadScheduler:
         self._inherited = list(self._processes)
         if kept:
             _SCHEDULERS[self.sim] = self
+        else:
+            self._ends.clear()  # its events refer to the simulation
+        freezing.close_unused_sockets(_outliving_threads())
 
     def _stop_unfinished(self) -> tuple[set[Process], list[Any]]:
         """Stop the threads that can neither stay nor be parked.
@@ -611,7 +619,7 @@ class ThreadScheduler:
         _cancel_jobs_of(thread)
         if body.is_daemon and body._begun:
             freezing.freeze_thread(self, process, thread)
-            freezing.release_holdings(self, body)
+            freezing.release_holdings(self, body, thread)
         else:
             self._unwind(process)
         if thread is not None:  # a thread that has not run yet does not do this itself
@@ -632,6 +640,12 @@ class ThreadScheduler:
         for loop in loops:
             if not loop.is_running():
                 freezing.close_loop(loop)
+
+
+def _outliving_threads() -> Iterator[Any]:
+    """Yield the bodies of all threads that wait for a later block."""
+    yield from (each.body for each in parked_threads.PARKED.values())
+    yield from (each._generator for kept in _SCHEDULERS.values() for each in kept._processes)
 
 
 def _shut_down_pool_of(thread: threading.Thread | None) -> None:

@@ -74,11 +74,11 @@ def _wait_for_put(queue: Any, timeout: float) -> bool:
 
     waits: Any = Waits.active
     lock, waiters, others = VirtualLock(), _WAITERS.setdefault(id(queue), deque()), OlderLoop()
-    hold = others or None
+    hold, poller = others or None, waits.poller
     watch = Watch(check, hold=lambda: hold)
 
     def leave() -> None:
-        waits.poller.remove(watch)
+        poller.remove(watch)
         with suppress(ValueError):
             waiters.remove(lock)
         if not waiters and _WAITERS.get(id(queue)) is waiters:
@@ -86,7 +86,7 @@ def _wait_for_put(queue: Any, timeout: float) -> bool:
 
     lock.acquire()
     waiters.append(lock)
-    waits.poller.add(watch)
+    poller.add(watch)
     with exit_stack_of_thread() as stack:
         stack.callback(leave)
         try:

@@ -17,9 +17,10 @@ from contextlib import contextmanager, suppress
 from functools import partial
 from math import inf
 from typing import TYPE_CHECKING, Any, ClassVar, Final
+from weakref import ref
 
 from foundation_lab.simulation.asyncio_loop.peers import borrowed, inode_of
-from foundation_lab.simulation.asyncio_loop.poller import PATIENCE, Hold, Watch, poller_of
+from foundation_lab.simulation.asyncio_loop.poller import PATIENCE, Hold, Poller, Watch, poller_of
 from foundation_lab.simulation.kernel.process import Process
 from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.simulation.patching import dispatch as clock_dispatch
@@ -72,12 +73,21 @@ class Waits:
     active: ClassVar[Waits | None] = None
 
     def __init__(self, sim: Simulation, block: Callable[[Any], object]) -> None:
-        self.sim = sim
+        self._sim = ref(sim)
         self.block = block
-        self.poller = poller_of(sim)
         self.children: list[Watch] = []
         self._thread = running_thread()
         self._unanswered: dict[tuple[int, ...], Hold] = {}
+
+    @property
+    def sim(self) -> Simulation:
+        """The simulation. The reference is weak, since a frozen thread keeps this object alive."""
+        return self._sim()  # type: ignore[return-value]
+
+    @property
+    def poller(self) -> Poller:
+        """The poller of the simulation."""
+        return poller_of(self.sim)
 
     def can_block(self) -> bool:
         """Return whether the caller is the main program, a virtual thread or a coroutine."""
@@ -212,6 +222,7 @@ def cooperative(place: Any, name: str, wait: Callable[..., Any]) -> Patch:
         waits = Waits.active
         if waits is None or not waits.can_block():
             return function(*args, **options)
+        _sim = waits.sim  # alive until the call returns, which may be in a later block
         return wait(waits, function, *args, **options)
 
     _, _, patched = in_place_of(place, name, call)

@@ -124,6 +124,13 @@ from concurrent.futures import ProcessPoolExecutor
 
 @pytest.mark.parametrize("number", [1, 2])
 def test_it(number, FIXTURES):
+    send(number)
+
+@pytest.mark.real_time
+def test_in_real_time():
+    send(3)
+
+def send(number):
     ours, theirs = multiprocessing.Pipe()
     with ours, theirs, ProcessPoolExecutor(1) as pool:
         pool.submit(theirs.send, number).result(timeout=20)
@@ -134,4 +141,4 @@ def test_it(number, FIXTURES):
 @pytest.mark.parametrize(("fixtures", "options"), [("virtual_time", []), ("", ["--lab-virtual"])])
 def test_each_test_can_hand_a_pipe_to_a_pool_of_processes(pytester, fixtures, options):
     pytester.makepyfile(PIPES.replace("FIXTURES", fixtures))
-    pytester.runpytest_subprocess(*options, timeout=60).assert_outcomes(passed=2)
+    pytester.runpytest_subprocess(*options, timeout=60).assert_outcomes(passed=3)

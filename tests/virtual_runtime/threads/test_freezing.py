@@ -16,12 +16,14 @@ import subprocess
 import sys
 import threading
 import time
+import weakref
 from contextlib import ExitStack, closing, contextmanager, nullcontext, suppress
 
 import pytest
 
 from foundation_lab import Simulation, virtual_threads
 from foundation_lab.testing import virtual_time
+from foundation_lab.virtual_runtime.threads.freezing import MOST_SOCKETS
 from tests.platforms import needs
 from tests.virtual_runtime.blocks import in_a_real_thread, in_a_thread, leave, started, suite
 
@@ -150,6 +152,17 @@ threading.Thread(target=test).start()
 def test_no_clean_up_code_runs_when_the_real_thread_or_python_exits():
     result = subprocess.run([sys.executable, "-c", AT_EXIT], capture_output=True, check=True)
     assert (result.stdout, result.stderr) == (b"", b"")
+
+
+@pytest.mark.parametrize("work", [with_finally, with_a_handler])
+def test_it_does_not_keep_its_simulation_alive(work):
+    with virtual_time(Simulation()) as sim:
+        leave(work, [])
+    reference = weakref.ref(sim)
+    del sim
+    with virtual_time(Simulation()):
+        gc.collect()
+    assert reference() is None
 
 
 def test_a_thread_of_the_low_level_module_counts_as_a_daemon():
@@ -331,3 +344,18 @@ def test_its_server_can_be_shut_down_and_frees_its_port(block):
         with block():
             server.shutdown()
     socket.create_server(server.server_address).close()
+
+
+def test_sockets_that_only_frozen_threads_have_do_not_pile_up():
+    def wait(_shared):
+        with socket.socket() as own:
+            sockets.add(own)
+            time.sleep(60)
+
+    sockets = weakref.WeakSet()
+    with socket.socket() as shared:
+        with virtual_time(Simulation()):
+            for _ in range(MOST_SOCKETS):
+                started(wait, shared, daemon=True)
+            time.sleep(1)
+        assert ({each.fileno() for each in sockets}, shared.fileno() >= 0) == ({-1}, True)
