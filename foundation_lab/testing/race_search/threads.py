@@ -6,6 +6,7 @@ import dis
 import linecache
 import weakref
 from dataclasses import dataclass, field
+from functools import partial
 from itertools import count, islice, takewhile
 from traceback import walk_stack
 from typing import TYPE_CHECKING, Any, Final
@@ -14,6 +15,7 @@ from foundation_lab.simulation.asyncio_loop.locations import file_name
 from foundation_lab.simulation.asyncio_loop.poller import poller_of
 from foundation_lab.simulation.disturbances import TURN
 from foundation_lab.simulation.kernel.timer import Timer
+from foundation_lab.simulation.kernel.waiting import trigger
 from foundation_lab.testing.race_search.accesses import Traits, access_of, contested_lines, size_of
 from foundation_lab.testing.race_search.failure_trace import ThreadLine
 from foundation_lab.testing.race_search.hangs import source_of
@@ -262,7 +264,7 @@ class ThreadDisturbances:
             return
         sim = scheduler.sim
         turn = sim.wait(TURN)
-        Timer(sim, sim.now + seconds, turn.succeed, last=True)
+        Timer(sim, sim.now + seconds, partial(trigger, turn), last=True)
         outside_tracing(self._block, scheduler, turn)
 
     def _block(self, scheduler: ThreadScheduler, turn: Any) -> None:

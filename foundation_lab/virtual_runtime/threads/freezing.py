@@ -47,7 +47,7 @@ MOST_SOCKETS: Final = 64
 _SOCKETS: Final[WeakSet[Any]] = WeakSet()
 """The sockets of the threads that were frozen since then."""
 
-_IN_A_CONDITION: Final = threading.Condition.wait.__code__
+IN_A_CONDITION: Final = threading.Condition.wait.__code__
 _IN_A_SHARED_CONDITION: Final = multiprocessing.synchronize.Condition.wait.__code__
 _IN_A_SERVER: Final = socketserver.BaseServer.serve_forever.__code__
 
@@ -129,7 +129,7 @@ def _forget_the_simulation(body: ThreadBody) -> None:
     for frame in body.frames():
         code, variables = frame.f_code, frame.f_locals
         if str(frame.f_globals.get("__name__")).startswith(PRODUCT):
-            for name in {*code.co_varnames, *code.co_cellvars} & variables.keys():
+            for name in {*code.co_varnames, *code.co_cellvars}.intersection(variables):
                 if type(variables[name]).__module__.startswith(PRODUCT):
                     variables[name] = None
             if sys.version_info < (3, 13):  # `f_locals` is a copy
@@ -170,7 +170,7 @@ def leave_queues(target: object, frames: list[FrameType]) -> None:
     if isinstance(target, Wait) and target.on_abandon is not None:
         target.on_abandon()
     for frame in frames:
-        if frame.f_code is _IN_A_CONDITION:
+        if frame.f_code is IN_A_CONDITION:
             variables = frame.f_locals
             with suppress(KeyError, ValueError):
                 variables["self"]._waiters.remove(variables["waiter"])
@@ -180,4 +180,4 @@ def leave_queues(target: object, frames: list[FrameType]) -> None:
 
 def awaited_condition(frames: list[FrameType]) -> Any:
     """Return the `threading.Condition` in which a thread waits, or ``None``."""
-    return next((each.f_locals["self"] for each in frames if each.f_code is _IN_A_CONDITION), None)
+    return next((each.f_locals["self"] for each in frames if each.f_code is IN_A_CONDITION), None)

@@ -12,7 +12,6 @@ from __future__ import annotations
 import importlib._bootstrap
 import sys
 from collections.abc import Callable, Hashable
-from contextlib import suppress
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from foundation_lab.virtual_runtime.threads.body import is_of_the_runtime
@@ -154,10 +153,7 @@ def _return_permits(semaphore: Any) -> None:
 
 def _abandon_imports(ident: int) -> None:
     """Forget the modules that a thread was importing, so that the next import begins anew."""
-    machinery = vars(importlib._bootstrap)
-    with suppress(KeyError):
-        del machinery["_blocking_on"][ident]
-    for name, reference in list(machinery["_module_locks"].items()):
+    for name, reference in list(vars(importlib._bootstrap)["_module_locks"].items()):
         lock = reference()
         if lock is not None and lock.owner == ident:
             if getattr(getattr(sys.modules.get(name), "__spec__", None), "_initializing", False):

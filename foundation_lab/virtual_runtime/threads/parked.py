@@ -13,7 +13,10 @@ from __future__ import annotations
 import os
 from contextlib import contextmanager
 from functools import partial
+from itertools import pairwise
 from typing import TYPE_CHECKING, Any, Final
+
+from simpy.events import PENDING
 
 from foundation_lab.simulation.asyncio_loop.finalizers import is_finalizing
 from foundation_lab.simulation.asyncio_loop.poller import (
@@ -30,6 +33,7 @@ from foundation_lab.simulation.patching.originals import running_thread
 from foundation_lab.virtual_runtime.threads import leftovers
 from foundation_lab.virtual_runtime.threads.body import mark_as_ended
 from foundation_lab.virtual_runtime.threads.freezing import (
+    IN_A_CONDITION,
     awaited_condition,
     leave_queues,
     release_holdings,
@@ -42,6 +46,7 @@ from foundation_lab.virtual_runtime.threads.system_waits import EndlessWatch
 if TYPE_CHECKING:
     import threading
     from collections.abc import Callable, Iterator
+    from types import FrameType
 
     from foundation_lab.virtual_runtime.threads.body import ThreadBody
     from foundation_lab.virtual_runtime.threads.scheduler import ThreadScheduler
@@ -56,6 +61,12 @@ PARKED: Final[dict[int, ParkedThread]] = {}
 def is_parked(thread: threading.Thread) -> bool:
     """Return whether a thread is parked."""
     return any(parked.thread is thread for parked in tuple(PARKED.values()))
+
+
+def has_a_new_job(body: ThreadBody) -> bool:
+    """Return whether a thread's queue has notified it, and it has not run since."""
+    frames = body.frames()
+    return _waiter_in(frames) is not None and leftovers.awaited_queue(frames) is not None
 
 
 def watch_listeners(poller: Poller) -> Watch | None:
@@ -79,6 +90,8 @@ def watch_listeners(poller: Poller) -> Watch | None:
 
 def stop_needless(scheduler: ThreadScheduler) -> None:
     """Stop the parked threads that cannot continue, and those above `MOST`."""
+    for parked in _parked_here():
+        parked.postpone_job()
     while stranded := [each for each in _parked_here() if each.cannot_continue()]:
         for parked in stranded:
             parked.stop(scheduler)
@@ -110,6 +123,15 @@ def stop_holder(scheduler: ThreadScheduler, lock: Any) -> None:
         holds = lock._holder == body.ident if is_virtual else holder_of(lock) is body
         if holds and not (parked.wait.triggered or body.is_of_a_library()):
             parked.stop(scheduler)
+
+
+def _waiter_in(frames: list[FrameType]) -> Any:
+    """Return the lock through which a condition notifies a thread, while it waits for that."""
+    for callee, frame in pairwise(frames):
+        if frame.f_code is IN_A_CONDITION:
+            waiter = frame.f_locals.get("waiter")
+            return waiter if callee.f_locals.get("self") is waiter else None
+    return None
 
 
 def _here() -> tuple[int, int]:
@@ -159,10 +181,21 @@ class ParkedThread:
         elif wait.triggered:  # too late in an earlier block
             self._resume()
         else:
-            wait.watch.check()
+            wait.poll()
+
+    def postpone_job(self) -> None:
+        """Take back the notification of a job that came too late for its block.
+
+        The test's mocks are gone, so the job stays in the queue until a later test adds another.
+        """
+        if self.wait.triggered and not self.is_stranded and has_a_new_job(self.body):
+            frames = self.body.frames()
+            self.wait._value = PENDING
+            _waiter_in(frames)._waiters.append((self.wait, self.body.ident))
+            awaited_condition(frames)._waiters.append(_waiter_in(frames))
 
     def cannot_continue(self) -> bool:
-        """Return whether it is stranded, or was given a job for which its block had no time."""
+        """Return whether it is stranded, or has got a lock too late for its block."""
         is_listening = isinstance(self.wait, EndlessWatch) and self.wait.files
         return self.is_stranded or (self.wait.triggered and not is_listening)
 
@@ -189,7 +222,8 @@ class ParkedThread:
                 self._run_alone(self.body, self.thread)
 
     def _join(self, scheduler: ThreadScheduler) -> None:
-        if PARKED.get(self.body.ident) is self and VirtualLock.scheduler is scheduler:
+        is_due = self.wait.triggered and PARKED.get(self.body.ident) is self
+        if is_due and VirtualLock.scheduler is scheduler:
             del PARKED[self.body.ident]
             scheduler.adopt(self.body, self.thread)
 

@@ -23,10 +23,11 @@ from foundation_lab.simulation.asyncio_loop.blocking import (
 from foundation_lab.simulation.asyncio_loop.limits import MET, Limit
 from foundation_lab.simulation.asyncio_loop.loop import Idle
 from foundation_lab.simulation.asyncio_loop.poller import Hold, Watch, poller_of
+from foundation_lab.simulation.disturbances import TURN
 from foundation_lab.simulation.kernel.instant_hooks import next_instant
 from foundation_lab.simulation.kernel.process import MainProgramError, Process
 from foundation_lab.simulation.kernel.timer import Timer
-from foundation_lab.simulation.kernel.waiting import describe_event
+from foundation_lab.simulation.kernel.waiting import describe_event, trigger
 from foundation_lab.simulation.patching.dispatch import real
 from foundation_lab.simulation.patching.originals import running_thread
 from foundation_lab.simulation.patching.patches import replaced
@@ -70,7 +71,7 @@ A thread that is about to finish needs a few. One that polls forever uses them u
 """
 
 LAST_TURNS = 10
-"""Turns in which daemons may read their last input, such as the end of a connection.
+"""Turns in which daemons may return to their waits, as after the end of a connection.
 
 One or two bring a server back to its `accept`. The limit is for input that never stops.
 """
@@ -505,31 +506,36 @@ class ThreadScheduler:
                 if thread is not None and must_end and terminate_pool(thread):
                     ENDED.append(process.name)
             self._stop_listening()
-            if has_joined and not (self._is_disturbed() or self.sim.stopped):
-                self._let_listeners_read()
+            if has_joined and not self.sim.stopped:
+                self._let_daemons_settle()
         finally:
             self._stop_listening()
             self._end_threads(run_alone)
 
-    def _let_listeners_read(self) -> None:
-        """Let daemons read the input that has arrived, so that it does not concern a later test."""
-        others = [each for each in self._processes if each not in self._lasting]
-        staying = filter(self._can_be_parked, others)
-        waits = [each._target for each in staying if isinstance(each._target, EndlessWatch)]
-        for wait in waits:
-            if not wait.triggered:
-                wait.watch.check()
-        if any(wait.triggered for wait in waits):
-            self._stop_unfinished()
-            self.is_ending = False
-            for _ in range(LAST_TURNS):
-                self.block(0.0)
+    def _let_daemons_settle(self) -> None:
+        """Give a few turns to the daemons that are on their way back to waiting.
+
+        A listener reads what has arrived, so that this does not concern a later test. And a worker
+        that earlier tests have relied on must not be lost because a search is holding it up.
+        """
+        daemons = [each for each in self._processes if each.daemon and each not in self._lasting]
+        held = [each for each in daemons if _is_held_after_earlier_blocks(each)]
+        listeners = [each for each in daemons if self._can_be_parked(each) and _has_input(each)]
+        if not (held or listeners):
+            return
+        self._stop_unfinished(spared=held)
+        self.is_ending = False
+        for _ in range(LAST_TURNS):
+            for process in filter(_is_held_after_earlier_blocks, daemons):
+                trigger(process._target)
+            self.block(0.0)
 
     def _end_threads(self, run_alone: Callable[..., None]) -> None:
         kept, paused = self._stop_unfinished()
         self._busy_loops = []
-        present: dict[Process, Any] = self._processes.copy()
+        present: dict[Any, Any] = self._processes.copy()
         for process, thread in present.items():
+            process._generator.has_outlived_a_block = True
             if process.is_alive and process not in kept:
                 parked_threads.ParkedThread(process, thread, run_alone)
         parked_threads.stop_needless(self)
@@ -549,7 +555,7 @@ class ThreadScheduler:
             self._ends.clear()  # its events refer to the simulation
         freezing.close_unused_sockets(_outliving_threads())
 
-    def _stop_unfinished(self) -> tuple[set[Process], list[Any]]:
+    def _stop_unfinished(self, spared: Iterable[Process] = ()) -> tuple[set[Process], list[Any]]:
         """Stop the threads that can neither stay nor be parked.
 
         Returns:
@@ -560,7 +566,7 @@ class ThreadScheduler:
         # The next run of a search must not meet the threads that a disturbance has left behind.
         may_stay = self._inherited if self._is_disturbed() else self._processes
         idle, paused = self._survivors(list(may_stay)) if self.keeps_idle else ([], [])
-        kept = {*self._lasting, *idle, *paused}
+        kept = {*self._lasting, *idle, *paused, *spared}
         while unfinished := self._unfinished(kept):
             daemons = [each for each in unfinished if each.daemon]
             # Daemons go first, because the clean-up code of other threads may need their locks.
@@ -596,9 +602,9 @@ class ThreadScheduler:
             is_in_memory = any(map(poller_of(self.sim).peers.is_in_memory, wait.files))
             if wait.has_lost_a_file() or (is_in_memory and not self.keeps_idle):
                 return False
-        elif wait.triggered:
+        elif wait.triggered and not parked_threads.has_a_new_job(body):
             return False
-        is_disturbed = self._is_disturbed() and not body.was_parked
+        is_disturbed = self._is_disturbed() and not body.has_outlived_a_block
         return (body.loop is None and not is_disturbed) or body.is_of_a_library()
 
     def _survivors(self, threads: list[Process]) -> tuple[list[Process], list[Any]]:
@@ -669,12 +675,21 @@ def _is_idle(process: Process) -> bool:
     return process.is_alive and process.daemon and (is_idle_loop or type(target) is EndlessWait)
 
 
+def _is_held_after_earlier_blocks(process: Any) -> bool:
+    """Return whether a search holds up a thread that is older than the block."""
+    is_held = process.is_alive and getattr(process._target, "description", None) == TURN
+    return bool(is_held and process._generator.has_outlived_a_block)
+
+
+def _has_input(process: Process) -> bool:
+    """Return whether a thread is a listener whose wait is over."""
+    wait = process._target
+    return isinstance(wait, EndlessWatch) and wait.poll()
+
+
 def _awaits_a_lock(process: Process) -> bool:
     """Return whether a thread waits without a timeout, not for a file, and so far in vain."""
     wait = process._target
     if isinstance(wait, EndlessWatch):
-        if wait.files:
-            return False
-        if not wait.triggered:
-            wait.watch.check()
+        return not (wait.files or wait.poll())
     return isinstance(wait, EndlessWait) and not wait.triggered

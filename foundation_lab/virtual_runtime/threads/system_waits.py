@@ -196,6 +196,12 @@ class EndlessWatch(EndlessWait):
         self.watch = watch
         self.files = {file: _identity_of(file) for file in watch.files()}
 
+    def poll(self) -> bool:
+        """Check what it waits for, and return whether the wait is over."""
+        if not self.triggered:
+            self.watch.check()
+        return self.triggered
+
     def has_lost_a_file(self) -> bool:
         """Return whether one of its files was closed; the number may be another file's by now."""
         return any(_identity_of(file) != known for file, known in self.files.items())

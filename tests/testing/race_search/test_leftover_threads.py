@@ -110,3 +110,29 @@ def test_it():
 
     assert result.ret == pytest.ExitCode.INTERRUPTED
     result.stderr.no_fnmatch_line("*_shutdown*")
+
+
+def test_a_worker_that_all_runs_rely_on_survives_being_held_at_the_end_of_one(pytester):
+    tests = """
+import functools, queue
+
+@functools.cache
+def jobs():
+    def work():
+        while True:
+            pending.get().set()
+            list(pending.queue)
+
+    pending = queue.Queue()
+    threading.Thread(target=work, daemon=True).start()
+    return pending
+
+@pytest.mark.parametrize("_", range(2))
+def test_it(_):
+    jobs().put(done := threading.Event())
+    assert done.wait(5)
+"""
+    result = run(pytester, WORKER, tests, options=["--lab-search=12"])
+
+    result.assert_outcomes(passed=2)
+    result.stdout.no_fnmatch_line("*state is leaking*")

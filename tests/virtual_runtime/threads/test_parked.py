@@ -57,13 +57,15 @@ def test_a_worker_of_an_older_queue_serves_code_in_real_time():
     assert [ask(jobs), ask(jobs)] == [worker, worker]
 
 
-def test_a_job_that_its_block_has_left_is_never_done():
+def test_a_job_that_comes_too_late_for_its_block_waits_for_the_next_job():
     with virtual_time(Simulation()):
         leave(serve, jobs := queue.Queue())
         jobs.put(job := Future())
     with virtual_time(Simulation()):
         time.sleep(1)
     assert not job.done()
+    with virtual_time(Simulation()):
+        assert ask(jobs) is job.result(0)
 
 
 def test_a_worker_that_is_started_again_for_its_queue_replaces_the_earlier_one():
