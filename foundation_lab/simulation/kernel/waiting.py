@@ -27,9 +27,11 @@ class Wait(Event):
 
     Attributes:
         on_abandon: Undoes the wait of a virtual thread that never continues, as after a crash.
+        timer: Ends such a thread's wait at its timeout.
     """
 
     on_abandon: Callable[[], None] | None = None
+    timer: Any = None
 
     def __init__(self, env: object, description: str) -> None:
         self.env = env  # type: ignore[assignment]

@@ -13,14 +13,12 @@ import ctypes
 import gc
 import multiprocessing.synchronize
 import socketserver
-import sys
 import threading
 from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 from weakref import WeakSet
 
-from foundation_lab._user_code.own_code import PRODUCT
 from foundation_lab.simulation.asyncio_loop.loop import VirtualLoop
 from foundation_lab.simulation.asyncio_loop.peers import Socket
 from foundation_lab.simulation.asyncio_loop.tasks import EventFuture
@@ -99,7 +97,7 @@ def release_holdings(scheduler: ThreadScheduler, body: ThreadBody, thread: Any) 
             frame.f_locals["self"]._BaseServer__is_shut_down.set()
     if body.loop is not None:
         close_loop(body.loop)
-    _forget_the_simulation(body)
+    body.forget_simulation()
     if thread is not None:
         thread._invoke_excepthook = None  # the hook of a race search refers to its whole run
 
@@ -119,22 +117,6 @@ def _sockets_in(frame: FrameType) -> list[Any]:
     values = [*variables.values(), *gc.get_referents(variables.get("self"))]
     values += gc.get_referents(*(each for each in values if type(each) is dict))
     return [each for each in values if issubclass(type(each), Socket)]
-
-
-def _forget_the_simulation(body: ThreadBody) -> None:
-    """Clear the variables of the runtime in a frozen thread; the user's might have finalizers.
-
-    They lead to the simulation and its recording, of which a race search makes hundreds per test.
-    """
-    for frame in body.frames():
-        code, variables = frame.f_code, frame.f_locals
-        if str(frame.f_globals.get("__name__")).startswith(PRODUCT):
-            for name in {*code.co_varnames, *code.co_cellvars}.intersection(variables):
-                if type(variables[name]).__module__.startswith(PRODUCT):
-                    variables[name] = None
-            if sys.version_info < (3, 13):  # `f_locals` is a copy
-                ctypes.pythonapi.PyFrame_LocalsToFast(ctypes.py_object(frame), 0)
-    body.process = None
 
 
 def close_loop(loop: Any) -> None:

@@ -112,7 +112,7 @@ class VirtualLock:
             self.release()
 
     def _wait(self, scheduler: ThreadScheduler, timeout: float) -> bool:
-        sim, me = scheduler.sim, ident_of_running()
+        me = ident_of_running()
         if scheduler.paused:
             scheduler.resume_loops(lambda each: each.ident == self._holder)
         if self._holder != me:
@@ -120,13 +120,15 @@ class VirtualLock:
         # `Condition.wait` acquires a second time a lock that the thread itself holds.
         holder = name_of_thread(self._holder)
         words = "a notification" if self._holder == me else f"a lock that {holder} holds"
-        waiter = sim.wait(words) if timeout > 0 else EndlessWait(sim, words)
+        waiter = (Wait if timeout > 0 else EndlessWait)(scheduler.sim, words)
         self._waiters.append((waiter, me))
-        timer = None
         if timeout > 0:
-            timer = Timer(sim, sim.now + timeout, lambda: _give_up(waiter), last=True)
+            waiter.timer = Timer(
+                scheduler.sim, scheduler.sim.now + timeout, lambda: _give_up(waiter), last=True
+            )
 
         def withdraw() -> None:
+            cancel_timer(waiter)
             if not waiter.triggered:
                 _give_up(waiter)
             elif waiter.value:
@@ -141,8 +143,7 @@ class VirtualLock:
             raise
         finally:
             waiter.on_abandon = None  # it refers to the waiter
-            if timer is not None:
-                timer.cancel()
+            cancel_timer(waiter)
         return bool(waiter.value)
 
 
@@ -232,6 +233,19 @@ class EndlessWait(Wait):
         self._value = value  # the thread is parked, and has left the simulation of this event
         self.on_release()
         return self
+
+
+def block_the_caller(event: Any) -> None:
+    """Wait for an event, with the scheduler of the present block."""
+    scheduler: Any = VirtualLock.scheduler
+    scheduler.block(event)
+
+
+def cancel_timer(wait: Wait) -> None:
+    """Cancel the timeout of a wait, if it has one."""
+    if wait.timer is not None:
+        wait.timer.cancel()
+        wait.timer = None  # it refers to the wait
 
 
 def note_acquired(lock: object, release: Callable[[Any], object]) -> None:

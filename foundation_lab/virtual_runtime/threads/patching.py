@@ -43,6 +43,7 @@ from foundation_lab.virtual_runtime.threads.locals import owner_of_values
 from foundation_lab.virtual_runtime.threads.locks import (
     VirtualLock,
     VirtualRLock,
+    block_the_caller,
     ident_of_running,
 )
 from foundation_lab.virtual_runtime.threads.preexisting_locks import lock_patches
@@ -147,7 +148,7 @@ def _run_alone(body: ThreadBody, thread: threading.Thread) -> None:
     with virtual_threads(Simulation(), clock=lambda *_, **__: nullcontext()):
         scheduler: Any = VirtualLock.scheduler
         scheduler.adopt(body, thread)
-        with system_waits(scheduler.sim, scheduler.block):  # the caller may hold a real lock
+        with system_waits(scheduler.sim, block_the_caller):  # the caller may hold a real lock
             scheduler.block(0.0)
 
 

@@ -233,14 +233,13 @@ class ThreadScheduler:
 
     def _suspend(self, body: ThreadBody, target: Any) -> Any:
         """Suspend the running thread until the simulation resumes it."""
-        sim = self.sim
         if self.is_ending:
             target = self._refuse_to_wait()
-        elif body.program is not None and sim.disturber is not None:
+        elif body.program is not None and self.sim.disturber is not None:
             body.program.offer_crash_before_wait(target)
-        coroutines, process, own = sim._coroutines, sim._active_proc, body.process
         body.loop = asyncio._get_running_loop()
-        loop, running = coroutines.loop, suspend_running_loop()
+        body.before_wait = self.sim, body.process, self.sim._active_proc, self.sim._coroutines.loop
+        running = suspend_running_loop()
         try:
             value = body.suspend(target)
             while body in self.paused:
@@ -248,9 +247,10 @@ class ThreadScheduler:
             return value
         finally:
             resume_running_loop(running)
+            sim, own, process, loop = body.before_wait
             if own.is_alive:  # else it was parked
-                sim._active_proc, coroutines.loop = process, loop
-            self.report_running(body)
+                sim._active_proc, sim._coroutines.loop = process, loop
+            body.scheduler.report_running(body)
 
     def _refuse_to_wait(self) -> Any:
         """Raise `GreenletExit` again in a terminated thread that tries to wait.

@@ -27,7 +27,12 @@ from foundation_lab.simulation.patching import dispatch as clock_dispatch
 from foundation_lab.simulation.patching.originals import fcntl, running_thread
 from foundation_lab.simulation.patching.patches import replaced
 from foundation_lab.virtual_runtime.threads.held_locks import Holder, note_holder
-from foundation_lab.virtual_runtime.threads.locks import EndlessWait, VirtualLock, running_body
+from foundation_lab.virtual_runtime.threads.locks import (
+    EndlessWait,
+    VirtualLock,
+    cancel_timer,
+    running_body,
+)
 from foundation_lab.virtual_runtime.wrappers import in_place_of
 
 if TYPE_CHECKING:
@@ -81,8 +86,11 @@ class Waits:
 
     @property
     def sim(self) -> Simulation:
-        """The simulation. The reference is weak, since a frozen thread keeps this object alive."""
-        return self._sim()  # type: ignore[return-value]
+        """The simulation of the present block, even for a call that began in an earlier one.
+
+        The reference is weak, since a frozen thread keeps this object alive.
+        """
+        return (Waits.active or self)._sim()  # type: ignore[return-value]
 
     @property
     def poller(self) -> Poller:
@@ -116,8 +124,6 @@ class Waits:
             timeout: Seconds, or ``None`` for no limit.
             is_outside: Whether another process is known to answer; the timeout is real then.
         """
-        if Waits.active not in {None, self}:  # the caller has outlived the block of its last wait
-            return Waits.active.for_files(ask, files, timeout, is_outside=is_outside)
         key = tuple(files)
         # A thread that polls in vain continues its hold, so that the hold ends at some time.
         hold = self._unanswered.pop(key, None) or Hold(PATIENCE if _is_in_a_thread() else inf)
@@ -146,7 +152,6 @@ class Waits:
         result = ask()
         if result or (timeout is not None and timeout <= 0):
             return result
-        sim = self.sim
 
         def wake() -> None:
             if not woken.triggered:
@@ -163,18 +168,16 @@ class Waits:
                 wake()
 
         watch = Watch(check, **parts)
-        timer = None
-        if timeout is not None and timeout < inf:
-            timer = Timer(sim, sim.now + timeout, wake, last=True)
 
         def stop_waiting() -> None:
             self.poller.remove(watch)
-            if timer is not None:
-                timer.cancel()
+            cancel_timer(woken)
 
         is_idle = timeout is None and (body := running_body()) is not None and body.process.daemon
-        woken = EndlessWatch(sim, what, watch) if is_idle else sim.wait(what)
+        woken = EndlessWatch(self.sim, what, watch) if is_idle else self.sim.wait(what)
         woken.on_abandon = stop_waiting
+        if timeout is not None and timeout < inf:
+            woken.timer = Timer(self.sim, self.sim.now + timeout, wake, last=True)
         self.poller.add(watch)
         try:
             self.block(woken)
@@ -228,7 +231,6 @@ def cooperative(place: Any, name: str, wait: Callable[..., Any]) -> Patch:
         waits = Waits.active
         if waits is None or not waits.can_block():
             return function(*args, **options)
-        _sim = waits.sim  # alive until the call returns, which may be in a later block
         return wait(waits, function, *args, **options)
 
     _, _, patched = in_place_of(place, name, call)

@@ -154,7 +154,13 @@ def test_no_clean_up_code_runs_when_the_real_thread_or_python_exits():
     assert (result.stdout, result.stderr) == (b"", b"")
 
 
-@pytest.mark.parametrize("work", [with_finally, with_a_handler])
+def with_a_socket(_ran):
+    ours, _theirs = socket.socketpair()
+    ours.settimeout(60)
+    ours.recv(1)
+
+
+@pytest.mark.parametrize("work", [with_finally, with_a_handler, with_a_socket])
 def test_it_does_not_keep_its_simulation_alive(work):
     with virtual_time(Simulation()) as sim:
         leave(work, [])

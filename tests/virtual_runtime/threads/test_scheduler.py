@@ -33,6 +33,7 @@ def test_names_and_identifiers_are_the_same_in_each_block():
             threads = started(int), pool.submit(threading.current_thread).result()
         return [thread.name for thread in threads], [thread.ident for thread in threads]
 
+    identities()  # threads that earlier tests have parked may end here, and free their identifiers
     first = identities()
     assert first[0] == ["Thread-1 (int)", "ThreadPoolExecutor-0_0"]
     assert identities() == first
