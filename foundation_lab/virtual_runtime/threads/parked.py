@@ -14,6 +14,7 @@ import os
 from contextlib import contextmanager
 from functools import partial
 from itertools import pairwise
+from math import inf
 from typing import TYPE_CHECKING, Any, Final
 
 from simpy.events import PENDING
@@ -54,6 +55,9 @@ if TYPE_CHECKING:
 MOST: Final = 64
 """Number of threads that stay parked; each block polls the listeners among them."""
 
+SLOW_ANSWER: Final = 5.0
+"""Real seconds for which a listener of another process can put off a deadlock in a later block."""
+
 PARKED: Final[dict[int, ParkedThread]] = {}
 """The parked threads by identifier, the oldest first."""
 
@@ -82,8 +86,7 @@ def watch_listeners(poller: Poller) -> Watch | None:
             if PARKED.get(parked.body.ident) is parked and not parked.is_stranded:
                 parked.poll(wait)
 
-    # Most tests expect nothing from a listener, so it gets the time of an idle connection.
-    hold = Hold(LAST_GRACE, GRACE) if any(each.is_outside for each in waits) else None
+    hold = _BriefHold(LAST_GRACE, GRACE) if any(each.is_outside for each in waits) else None
     poller.add(watch := Watch(check, hold=lambda: hold))
     return watch
 
@@ -226,6 +229,13 @@ class ParkedThread:
         if is_due and VirtualLock.scheduler is scheduler:
             del PARKED[self.body.ident]
             scheduler.adopt(self.body, self.thread)
+
+
+class _BriefHold(Hold):
+    """The real time for listeners of other processes, from which most tests expect nothing."""
+
+    def lasts(self, lead: float, silence: float) -> bool:
+        return silence < SLOW_ANSWER if lead == inf else super().lasts(lead, silence)
 
 
 @contextmanager

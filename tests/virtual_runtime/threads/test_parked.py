@@ -15,8 +15,9 @@ from contextlib import ExitStack, nullcontext
 import pytest
 
 from foundation_lab import Simulation
+from foundation_lab.errors import DeadlockError
 from foundation_lab.testing import virtual_time
-from foundation_lab.virtual_runtime.threads.parked import MOST
+from foundation_lab.virtual_runtime.threads.parked import MOST, SLOW_ANSWER
 from tests.platforms import needs
 from tests.virtual_runtime.blocks import leave, started
 
@@ -188,3 +189,13 @@ def test_a_reader_of_another_process_holds_the_clock_only_briefly(wall, block, s
     with block():
         time.sleep(3600)
     assert wall.now - began == 1
+
+
+@needs("select.poll")
+def test_a_reader_of_another_process_delays_a_later_deadlock_only_briefly(wall, silent_child):
+    with virtual_time(Simulation()):
+        leave(os.read, silent_child.stdout.fileno(), 9)
+    began = wall.now
+    with pytest.raises(DeadlockError), virtual_time(Simulation()):
+        threading.Event().wait()
+    assert wall.now - began == SLOW_ANSWER
