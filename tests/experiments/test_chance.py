@@ -153,8 +153,8 @@ def test_watching_changes_no_draw_and_survives_an_invalid_seed():
     def model(seed):
         with pytest.raises(ValueError, match="negative"):
             default_rng(-1)
-        return SHARED_OF_NUMPY.normal()
+        return SHARED_OF_NUMPY.normal() if seed else SHARED_OF_NUMPY.seed(3) or 0
 
-    SHARED_OF_NUMPY.seed(3)
-    results = lab.sweep(model, seeds=3, workers=0)
-    assert results.frame["value"].to_list() == np.random.RandomState(3).normal(size=3).tolist()
+    with pytest.warns(RuntimeWarning, match="SHARED_OF_NUMPY"):
+        results = lab.sweep(model, seeds=4, workers=0)
+    assert results.frame["value"].to_list() == [0, *np.random.RandomState(3).normal(size=3)]

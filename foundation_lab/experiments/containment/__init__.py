@@ -7,6 +7,7 @@ boundary.
 - `code_names`: the variables, attributes and imports that the bytecode of a function names.
 - `pure`: the parts of Python and of libraries that are known to have no outside effect.
 - `snapshot`: copies data, and puts it back.
+- `copies`: stands in for the counters and caches that cannot be put back.
 - `other_threads`: finds data that putting back would take from another thread.
 - `quiet`: discards what one thread prints and logs.
 """

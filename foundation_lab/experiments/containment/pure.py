@@ -29,8 +29,8 @@ _WHOLE_MODULES: Final = """
 _PACKAGES_OF_OURS: Final = """
     _core _interface agents alerting distributions errors faults prose services simulation
     telemetry testing units workloads
-    experiments.explain experiments.fault_sweep recording.metrics recording.objectives
-    recording.schema scenario
+    experiments.containment.copies experiments.explain experiments.fault_sweep
+    recording.metrics recording.objectives recording.schema scenario
 """
 
 _EXCEPTIONS_OF_OURS: Final = """

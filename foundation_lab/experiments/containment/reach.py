@@ -33,7 +33,6 @@ from decimal import Decimal
 from functools import partial
 from importlib import import_module
 from importlib.util import resolve_name
-from itertools import count
 from pathlib import PurePath
 from re import Pattern
 from types import (
@@ -58,7 +57,7 @@ import simpy
 from simpy.resources.base import BaseResource
 
 from foundation_lab._user_code.own_code import PRODUCT, is_own_module
-from foundation_lab.experiments.containment import pure
+from foundation_lab.experiments.containment import copies, pure
 from foundation_lab.experiments.containment.code_names import Import, names_in
 from foundation_lab.experiments.reuse.caches import CACHED_FUNCTION
 from foundation_lab.experiments.reuse.fingerprint import object_of_the_process
@@ -151,7 +150,7 @@ class Reach:
         variables: The global variables that code names, by the id of their namespace and name.
         set_variables: Those of them that it may assign.
         set_cells: The closure variables that it may assign.
-        counters: The variables that hold an `itertools.count`, which is not among `objects`.
+        copyable: The variables whose value `can_be_copied`. It is not among the `objects`.
         of_simulations: A phrase for each part of a simulation that was not entered, by its id.
         avoided: The functions that `avoids` selected.
         used: The attributes, functions and classes that code names.
@@ -173,7 +172,7 @@ class Reach:
         self.variables: dict[tuple[int, str], Variable] = {}
         self.set_variables: dict[tuple[int, str], Variable] = {}
         self.set_cells: dict[int, tuple[str, CellType]] = {}
-        self.counters: dict[tuple[int, str], Variable] = {}
+        self.copyable: dict[tuple[int, str], Variable] = {}
         self.of_simulations: dict[int, str] = {}
         self.avoided: list[Any] = []
         self.used: set[str] = set()
@@ -349,8 +348,9 @@ class Reach:
 
     def _add_member(self, cls: type, base: type, name: str, member: Any) -> None:
         way = Way(f"{base.__name__}.{name}")
-        if type(member) is count:
-            self.counters[id(base), name] = Variable(base, name)
+        if self._is_copyable(member):
+            self.copyable[id(base), name] = Variable(base, name)
+            self._unnamed[cls, name] += copies.parts_of(member)
         elif name == "__pydantic_core_schema__":  # it holds the validators and default factories
             self._unnamed[cls, "__init__"].append(member)
         elif name in _CALLED_UNNAMED or _is_special_method(name, member):
@@ -466,10 +466,15 @@ class Reach:
 
     def _follow_variable(self, namespace: dict[str, Any], name: str, path: list[str]) -> None:
         variable = self.variables[id(namespace), name] = Variable(namespace, name)
-        if type(value := namespace.get(name)) is count:
-            self.counters[id(namespace), name] = variable
+        if self._is_copyable(value := namespace.get(name)):
+            self.copyable[id(namespace), name] = variable
+            self._pending[Way(name)] += copies.parts_of(value)
         else:
             self._follow_path(value, path, name)
+
+    def _is_copyable(self, value: Any) -> bool:
+        is_of_a_library = type(value) is CACHED_FUNCTION and not self._is_own(value.__module__)
+        return copies.can_be_copied(value) and not is_of_a_library
 
     def _follow_path(self, value: Any, path: Iterable[str], variable: str) -> None:
         """Add the object that ``value.a.b`` names, as far as the path leads through modules."""
@@ -526,7 +531,9 @@ class Reach:
 
     def _note_impure(self, module: object, name: str) -> None:
         package = str(module).partition(".")[0].lstrip("_")
-        if package in {"builtins", "io", "None", PRODUCT}:
+        if str(module).startswith(f"{PRODUCT}.lab."):
+            self.impure.add(f"`lab.{name}`")
+        elif package in {"builtins", "io", "None", PRODUCT}:
             self.impure.add(f"`{name}`")
         else:
             self.impure.add(f"`{package}.{name}`")

@@ -2,10 +2,7 @@
 
 Each object is copied shallowly and restored in place, so all references to it stay valid. That
 needs a `_Keeper` for every place in which the object has state. An object with state that no keeper
-covers, such as the position of a generator, cannot be put back.
-
-The exception is an `itertools.count` in a variable, which is how most models number their orders.
-It cannot be wound back either, so the variable holds a copy of it for as long as the block lasts.
+covers, such as the position of a generator, cannot be put back; but see `copies`.
 """
 
 # ruff: noqa: TID251  (the user's generators are copied, and nothing is drawn)
@@ -18,7 +15,6 @@ import re
 from collections import OrderedDict, defaultdict, deque
 from contextlib import suppress
 from functools import partial
-from itertools import count
 from operator import attrgetter, eq, is_, itemgetter, methodcaller
 from types import (
     BuiltinFunctionType,
@@ -38,6 +34,7 @@ from weakref import ref
 
 import numpy as np
 
+from foundation_lab.experiments.containment.copies import copier_of
 from foundation_lab.experiments.containment.reach import (
     ATOMS,
     HEAP_TYPE,
@@ -94,10 +91,11 @@ class Snapshot:
     def __init__(self, reach: Reach, visible: Reach | None = None) -> None:
         self.unrestorable: set[str] = set()
         self._copies: list[_Copy] = []
-        self._counters: list[tuple[Variable, count[int], str]] = []
+        self._copiers: dict[int, Callable[[], object]] = {}
+        self._holders: list[tuple[Variable, int]] = []
         self._add_variables(reach)
         visible = visible or reach
-        ids = visible.ids | {id(_value_of(each)) for each in visible.counters.values()}
+        ids = visible.ids | {id(_value_of(each)) for each in visible.copyable.values()}
         names = {id(each): way for way, batch in visible.objects for each in batch}
         for way, batch in reach.objects:
             if seen := [each for each in batch if id(each) in ids]:
@@ -112,7 +110,7 @@ class Snapshot:
                 self._add(name, cell, _CELL)
 
     def __enter__(self) -> Self:
-        self._lend_counters()
+        self._lend_copies()
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -121,7 +119,7 @@ class Snapshot:
     def rewind(self) -> None:
         """Put the data back for a while, within the block of a later snapshot."""
         self._put_back()
-        self._lend_counters()
+        self._lend_copies()
 
     @property
     def has_generators(self) -> bool:
@@ -139,14 +137,12 @@ class Snapshot:
         return {copy.name for copy in self._copies if copy.place in places}
 
     def _add_variables(self, reach: Reach) -> None:
-        for place, variable in (reach.set_variables | reach.counters).items():
+        for place, variable in (reach.set_variables | reach.copyable).items():
             self._add_variable(variable, place[0] if isinstance(variable.owner, type) else place)
-        for variable in reach.counters.values():
-            counter = _value_of(variable)
-            if _arguments_of(repr(counter)) is None:
-                self.unrestorable.add(phrase_for(counter, Way(variable.name)))
-            else:
-                self._counters.append((variable, counter, repr(counter)))
+        for variable in reach.copyable.values():
+            value = _value_of(variable)
+            self._copiers[id(value)] = copier_of(value)
+            self._holders.append((variable, id(value)))
         for cls in reach.classes.values():
             self._add_attributes(cls, reach)
 
@@ -189,11 +185,11 @@ class Snapshot:
             if copy.has_changed():
                 copy.keeper.write(copy.target, copy.state)
 
-    def _lend_counters(self) -> None:
-        copies: dict[int, count[int]] = {}  # two variables may share one counter
-        for variable, counter, text in self._counters:
-            copy = copies.setdefault(id(counter), count(*_arguments_of(text) or ()))
-            _write_variable(variable, [copy])
+    def _lend_copies(self) -> None:
+        # Two variables may hold one counter, and then get one copy.
+        copies = {original: copy() for original, copy in self._copiers.items()}
+        for variable, original in self._holders:
+            _write_variable(variable, [copies[original]])
 
 
 def _are_identical(new: list[Any], old: list[Any]) -> bool:
@@ -252,12 +248,6 @@ def _is_restorable(value: Any) -> bool:
     if isinstance(value, ref):  # its callback may have removed it from a weak container for good
         return value.__callback__ is None
     return not (type(value) is np.ndarray and value.dtype.hasobject)
-
-
-def _arguments_of(counter: str) -> list[int] | None:
-    """Return the arguments in the `repr` of a count of integers; 3.14 has no other way to them."""
-    found = re.fullmatch(r"count\((-?\d+)(?:, (-?\d+))?\)", counter)
-    return found and [int(number) for number in found.groups() if number]
 
 
 # -- Variables -------------------------------------------------------------------------------------

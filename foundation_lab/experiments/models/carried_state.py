@@ -60,11 +60,10 @@ def require_same_start(run: Recording) -> None:
         return
     with turn():
         changed = source.definition.changed_by_runs()
-        if not changed:
+        if not changed or source.edits():  # an edit has a warning, and changes any repeat
             return
         permission = source.permission_to_repeat()
-        # The repeat of an edited model or of an interrupted run would differ anyway.
-        if permission.obstacle or source.edits() or source.cut_short_at is not None:
+        if permission.obstacle or source.cut_short_at is not None:  # a repeat would go further
             _warn_of_state(source, changed)
             return
         with permission.without_trace():

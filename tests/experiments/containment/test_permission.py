@@ -15,6 +15,7 @@ import foundation_lab as fl
 from foundation_lab import lab, telemetry, testing
 from foundation_lab.agents import AgentRegistry
 from foundation_lab.errors import EventsNotKept
+from foundation_lab.recording.origin import model_of
 from tests.experiments.containment.models import (
     END,
     TICKS,
@@ -99,6 +100,20 @@ def test_report_of_a_self_contained_model_measures_its_impact_without_a_trace(tm
     lab.impact(asked)
     assert report_of(unasked, tmp_path) == report_of(asked, tmp_path)
     assert (len(rows), capsys.readouterr().out.count("built")) == (2, 2)
+
+
+@functools.lru_cache
+def length_of(job):
+    return 90
+
+
+def test_rerun_for_a_report_is_drained_like_the_run():
+    def model():
+        sim = with_an_outage(int)
+        fl.Workload(sim, "exports", fl.timestamps([50]), lambda: sim.sleep(length_of("export")))
+        return sim
+
+    assert model_of(lab.run(model, until=END)).repeat(lambda _: None).facts.is_drained
 
 
 def test_report_explains_a_model_with_side_effects_only_as_far_as_was_asked(calls, tmp_path):

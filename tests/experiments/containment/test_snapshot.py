@@ -186,7 +186,24 @@ def test_counter_that_a_process_holds_directly_is_an_obstacle(monkeypatch):
     assert next(IDS) == TICKS
 
 
-def test_cache_with_a_limit_is_an_obstacle():
+@functools.lru_cache(maxsize=4)
+def first_seen(*key, **more):
+    return next(IDS)
+
+
+def test_cache_with_a_limit_works_on_and_is_left_alone(monkeypatch):
+    def note(sim):
+        numbers = first_seen(1), first_seen((1, 2)), first_seen("a", b=2), first_seen(sim.now)
+        assert numbers == (0, 1, 2, sim.now / 10 + 2)
+        first_seen(1), first_seen((1, 2)), first_seen("a", b=2)  # so that the last one is evicted
+
+    monkeypatch.setitem(globals(), "IDS", itertools.count())
+    first_seen.cache_clear()
+    assert obstacle_with(note) is None
+    assert (first_seen.cache_info().misses, first_seen(90.0)) == (3 + TICKS, 2 + TICKS)
+
+
+def test_cache_with_a_limit_that_no_global_variable_holds_is_an_obstacle():
     square = functools.lru_cache(lambda number: number**2)
     assert obstacle_with(lambda sim: square(sim.now))
     assert square.cache_info().currsize == TICKS

@@ -4,15 +4,22 @@ import pytest
 
 import foundation_lab as fl
 from foundation_lab import lab
+from foundation_lab.experiments.models.function import FunctionSource
 from foundation_lab.reporting.findings import faults as report_data
 from tests.reporting.pages import sheets
 
 BUILDS = []
 
 
+@pytest.fixture(autouse=True)
+def _counting_builds(monkeypatch):
+    """Count outside the model, whose own variables a rerun puts back."""
+    build = FunctionSource.build
+    monkeypatch.setattr(FunctionSource, "build", lambda source: BUILDS.append(1) or build(source))
+
+
 def depot(seed=1, pause=(20, 30), outages=((70, 10),)):
     """`web` calls only `db`. The queue behind `store` needs minutes to work off its pause."""
-    BUILDS.append(seed)
     sim = fl.Simulation(seed)
     db = fl.Backend(sim, "db", service_time=0.05)
     store = fl.Backend(sim, "store", service_time=0.45)

@@ -116,7 +116,7 @@ def test_model_with_side_effects_is_not_repeated_for_the_check(tmp_path):
     assert (len(caught), (tmp_path / "calls").stat().st_size) == (1, 5)
 
 
-def test_cache_with_a_limit_is_named():
+def test_cache_that_cannot_be_put_back_is_named():
     square = functools.lru_cache(lambda key: key**2)
     run = lab.run(shop_with(lambda key, _: square(key) * 0), until=10)
     with pytest.warns(DoubtfulRuntimeWarning, match="square"):

@@ -84,6 +84,7 @@ def test_model_that_has_changed_is_refused_if_its_runs_were_not_kept(returns_lis
     monkeypatch.setenv("FOUNDATION_LAB_KEEP_RUNS", "off")
     work = [0.02]
 
+    @lab.repeatable
     def model(seed):
         return [work[0], seed] if returns_lists else lab.run(shop(seed, work[0]), until=0.5)
 

@@ -7,7 +7,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from foundation_lab.experiments.reuse.parts import digests_of_parts
+from foundation_lab.experiments.models.edits import changed_between
+from foundation_lab.experiments.reuse.parts import CONTENTS, digests_of_parts
 
 
 class Shop:
@@ -67,7 +68,7 @@ def test_edited_value_in_a_large_dict_is_seen():
     assert digests(dict.fromkeys(range(2001), 1)) != digests(dict.fromkeys(range(2001), 2))
 
 
-def test_list_to_which_the_model_appends_is_no_part_of_it():
+def test_list_to_which_the_model_appends_changes_only_its_contents():
     log = []
 
     def model():
@@ -75,10 +76,11 @@ def test_list_to_which_the_model_appends_is_no_part_of_it():
 
     before = digests_of_parts(model, {})
     model()
-    assert digests_of_parts(model, {}) == before
+    (part,) = changed_between(before, digests_of_parts(model, {}))
+    assert part.path[-1] == CONTENTS
 
 
-def test_cache_that_the_model_fills_is_no_part_of_it():
+def test_cache_that_the_model_fills_changes_only_its_contents():
     cache = {}
 
     def model():
@@ -86,7 +88,8 @@ def test_cache_that_the_model_fills_is_no_part_of_it():
 
     before = digests_of_parts(model, {})
     model()
-    assert digests_of_parts(model, {}) == before
+    (part,) = changed_between(before, digests_of_parts(model, {}))
+    assert part.path[-1] == CONTENTS
 
 
 def test_only_a_sample_of_a_long_list_of_objects_is_read():

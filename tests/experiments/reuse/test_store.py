@@ -159,13 +159,15 @@ def test_last_line_of_a_run_counts(tmp_path):
     assert sweep_here(model, seeds=1, out=tmp_path).frame["value"].to_list() == [5]
 
 
+@pytest.mark.filterwarnings("ignore:.* which outlives its runs")
 def test_model_that_cannot_be_checked_is_never_reused(tmp_path):
     numbers = (n for n in range(9))
     first = sweep_here(lambda seed: next(numbers), seeds=2, out=tmp_path)
     assert "cannot be reused, because the model contains a generator" in repr(first)
     with pytest.warns(RuntimeWarning, match="will be rerun, because .* generator") as warned:
         again = sweep_here(lambda seed: next(numbers), seeds=2, out=tmp_path)
-    assert (again.frame["value"].to_list(), len(warned), len(again.notes)) == ([2, 3], 1, 1)
+    assert (again.frame["value"].to_list(), len(again.notes)) == ([2, 3], 1)
+    assert sum("will be rerun" in str(each.message) for each in warned) == 1
 
 
 def test_results_are_returned_if_their_table_does_not_fit_on_the_disk(tmp_path, monkeypatch):
