@@ -260,3 +260,15 @@ def pytest_runtest_protocol() -> Generator[None, object, object]:
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     items.sort(key=lambda item: [not item.nodeid.startswith(path) for path in FIRST])
+
+
+@pytest.fixture
+def built_seeds(monkeypatch):
+    """The seed of each call of a model function, counted where no rerun puts it back."""
+    from foundation_lab.experiments.models.function import FunctionSource
+
+    seeds, build = [], FunctionSource.build
+    monkeypatch.setattr(
+        FunctionSource, "build", lambda self: seeds.append(self.seed) or build(self)
+    )
+    return seeds

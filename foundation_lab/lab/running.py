@@ -212,6 +212,7 @@ def run(
             )
         with notifying(is_allowed=notify is not False):
             return finish(scenario, until, progress=progress, live=live)
+    from foundation_lab.experiments.models.carried_state import require_same_start
     from foundation_lab.experiments.models.source import source_of, warming_up, with_faults
 
     source = source_of(scenario, overrides, until, seed=seed, time_unit=time_unit)
@@ -227,6 +228,8 @@ def run(
         notify=notify,
         row_limit=row_limit,
     )
+    if source.function is not None and len(interrupts) == pressed and hasattr(scenario, "facts"):
+        require_same_start(cast("Recording", scenario), is_rerun_over=True)
     free_finished_runs()
     _warn_of_findings(recording.facts, pressed)
     return cast("Recording", recording)

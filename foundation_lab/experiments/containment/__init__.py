@@ -11,8 +11,3 @@ boundary.
 - `other_threads`: finds data that putting back would take from another thread.
 - `quiet`: discards what one thread prints and logs.
 """
-
-from typing import Final
-
-MARK: Final = "_lab_repeatable"
-"""The attribute that `lab.repeatable` sets on a function."""

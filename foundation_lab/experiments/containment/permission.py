@@ -14,13 +14,12 @@ from contextlib import contextmanager, nullcontext
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar
 
-from foundation_lab.experiments.containment import MARK
 from foundation_lab.experiments.containment.other_threads import reach_of_other_threads
 from foundation_lab.experiments.containment.quiet import Quiet
 from foundation_lab.experiments.containment.reach import Reach
 from foundation_lab.experiments.containment.snapshot import Snapshot
-from foundation_lab.experiments.models.parameters import name_of
 from foundation_lab.experiments.reuse.fingerprint import package_of
+from foundation_lab.experiments.reuse.parts import MARK
 from foundation_lab.simulation.concurrency.turns import turn
 
 if TYPE_CHECKING:
@@ -73,6 +72,7 @@ def repeatable(function: _Function) -> _Function:
 class Subject(NamedTuple):
     """A model function with all else that its runs get: arguments, faults and so on, by name."""
 
+    name: str
     function: Any
     values: dict[str, Any]
 
@@ -83,7 +83,7 @@ class Subject(NamedTuple):
     @property
     def roots(self) -> dict[str, Any]:
         """The function and its values, by name."""
-        return {**self.values, name_of(self.function): self.function}
+        return {**self.values, self.name: self.function}
 
 
 class Permission(NamedTuple):
@@ -121,7 +121,7 @@ def permission_to_continue(model: Subject, sim: object, result: object) -> Permi
 
 
 def _judged(model: Subject, reach: Reach, snapshot: Snapshot) -> Permission:
-    name = f"`{name_of(model.function)}`"
+    name = f"`{model.name}`"
     others = reach_of_other_threads(model.function, package_of(model.function))
     shared = snapshot.shared_with(others)
     if reach.impure:

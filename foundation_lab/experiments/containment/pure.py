@@ -19,10 +19,10 @@ from foundation_lab._user_code.own_code import PRODUCT
 _WHOLE_MODULES: Final = """
     __future__ abc array base64 binascii bisect blake2 cmath collections contextvars copy
     dataclasses datetime enum fractions functools hashlib heapq ipaddress itertools json math md5
-    numbers operator pprint random re reprlib sha1 sha2 sha256 sha3 statistics string struct
-    textwrap types typing typing_extensions unicodedata weakrefset zlib zoneinfo
-    annotated_types msgspec pydantic pydantic_core simpy
-    numpy.dtypes numpy.fft numpy.linalg
+    numbers operator pprint queue random re reprlib sha1 sha2 sha256 sha3 statistics string
+    struct textwrap types typing typing_extensions unicodedata weakrefset zlib zoneinfo
+    annotated_types attr attrs msgspec pydantic pydantic_core simpy
+    numpy.dtypes numpy.fft numpy.linalg numpy.polynomial
     scipy.integrate scipy.interpolate scipy.linalg scipy.optimize scipy.stats
 """
 
@@ -83,6 +83,7 @@ _NAMES: Final = {
     """,
     "os": "getenv",
     "pathlib": "Path PosixPath PurePath PurePosixPath PureWindowsPath WindowsPath",
+    "scipy._lib.array_api_compat": "asarray",
     "thread": "RLock allocate_lock lock",
     "threading": "Condition Event Lock RLock",
     "time": """

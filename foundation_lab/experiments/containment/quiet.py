@@ -87,19 +87,28 @@ def _without_printing(name: str) -> Iterator[None]:
 @contextmanager
 def _without_logging() -> Iterator[None]:
     """Pass records only to `LogEvents`, since the model may react to the events that it emits."""
-    call_handlers = logging.Logger.callHandlers
+    log, call_handlers = logging.Logger._log, logging.Logger.callHandlers
+
+    def log_if_heard(logger: logging.Logger, *arguments: Any, **options: Any) -> None:
+        # Filters and record factories are the user's code too, and may write anywhere.
+        if not _is_quiet() or any(_bridges_of(logger)):
+            options["stacklevel"] = options.get("stacklevel", 1) + 1
+            log(logger, *arguments, **options)
 
     def call_unless_quiet(logger: logging.Logger, record: logging.LogRecord) -> None:
         if not _is_quiet():
             call_handlers(logger, record)
             return
-        for handler in _handlers_of(logger):
-            if isinstance(handler, LogEvents) and record.levelno >= handler.level:
-                handler.handle(record)
+        for bridge in _bridges_of(logger):
+            if record.levelno >= bridge.level:
+                bridge.handle(record)
 
     before = logging.root.handlers.copy()
     try:
-        with replaced(logging.Logger, "callHandlers", call_unless_quiet):
+        with (
+            replaced(logging.Logger, "_log", log_if_heard),
+            replaced(logging.Logger, "callHandlers", call_unless_quiet),
+        ):
             yield
     finally:
         # `logging.info` adds a handler if there is none, and `basicConfig` then has no effect.
@@ -108,7 +117,7 @@ def _without_logging() -> Iterator[None]:
                 logging.root.removeHandler(handler)
 
 
-def _handlers_of(logger: logging.Logger | None) -> Iterator[logging.Handler]:
+def _bridges_of(logger: logging.Logger | None) -> Iterator[LogEvents]:
     while logger is not None:
-        yield from logger.handlers
+        yield from (each for each in logger.handlers if isinstance(each, LogEvents))
         logger = logger.parent if logger.propagate else None

@@ -30,7 +30,7 @@ from contextlib import suppress
 from contextvars import Context
 from datetime import date, time, timedelta, tzinfo
 from decimal import Decimal
-from functools import partial
+from functools import cached_property, partial
 from importlib import import_module
 from importlib.util import resolve_name
 from pathlib import PurePath
@@ -75,7 +75,7 @@ _CONSTANTS: Final = (
     *(tzinfo, np.generic, np.dtype),
 )
 
-_WITH_HELPERS: Final = ("asyncio", "contextlib", "weakref")
+_WITH_HELPERS: Final = ("asyncio", "contextlib", "numpy", "weakref")
 """These libraries put private helpers into the objects that their pure functions return."""
 
 _PLUMBING: Final = (CodeType, Context, FrameType, TracebackType)
@@ -91,9 +91,10 @@ _OUT_OF_PLAY: Final = tuple(
         "recording.storage",
         "simulation.asyncio_loop.clocks",
         "simulation.ending",
+        "testing.following",
     )
 )
-"""Our modules whose objects hold only events and times, or code that an unasked run never calls."""
+"""Our modules whose objects hold only events, times and threads, or code that no such run calls."""
 
 _RUNNING: Final = {
     GeneratorType: "gi_code",
@@ -151,7 +152,7 @@ class Reach:
         set_variables: Those of them that it may assign.
         set_cells: The closure variables that it may assign.
         copyable: The variables whose value `can_be_copied`. It is not among the `objects`.
-        of_simulations: A phrase for each part of a simulation that was not entered, by its id.
+        of_simulations: The variable of each part of a simulation that was not entered, by its id.
         avoided: The functions that `avoids` selected.
         used: The attributes, functions and classes that code names.
         of_others: Those attributes whose object the code does not show.
@@ -250,7 +251,7 @@ class Reach:
         if not new or self._is_leaf(kind):
             return
         if not self._enters_simulations and _is_of_a_simulation(kind):
-            self.of_simulations |= dict.fromkeys(new, phrase_for(batch[0], Way(way.variable)))
+            self.of_simulations |= dict.fromkeys(new, way.variable)
             return
         self.ids.update(new)
         batch = list(new.values())
@@ -305,7 +306,7 @@ class Reach:
         else:
             self.impure.add(phrase_for(batch[0], way))
 
-    def _parts_of(self, kind: type, batch: list[Any]) -> list[Any]:
+    def _parts_of(self, kind: type, batch: list[Any]) -> list[Any]:  # noqa: PLR0911  (a table)
         if kind is np.ndarray:
             held = (each.ravel().tolist() for each in batch if each.dtype.hasobject)
             # What a read-only array views, such as a dataframe's column, cannot change through it.
@@ -317,6 +318,8 @@ class Reach:
             return []
         if kind is np.ufunc:  # `frompyfunc` makes one of any function
             return gc.get_referents(*(each for each in batch if "vectorized" in each.__name__))
+        if kind is cached_property:  # in Python 3.11, it also holds a lock
+            return [each.func for each in batch]
         if issubclass(kind, ref):
             return [each() for each in batch]
         return gc.get_referents(*batch)
@@ -386,9 +389,13 @@ class Reach:
             self._pending[Way(function.__name__)] += gc.get_referents(function)
         elif type(function) is CACHED_FUNCTION:
             self._visit_compiled_function(function, way)
+        elif function.__name__ == "__repr__" and function.__code__.co_filename.startswith("<attrs"):
+            pass  # it uses a thread's own variable, only to notice cycles
         elif self._is_own(function.__globals__.get("__name__")):
             self._read(function.__code__, function.__globals__)
             self._add_parts_of(function, is_in_library=False)
+        elif function.__code__.co_qualname == "singledispatch.<locals>.wrapper":
+            self._pending[way] += function.registry.values()  # its cache is weak, and harmless
         else:
             # A decorator's wrapper has the name and the module of the function that it wraps.
             self._judge(function.__globals__.get("__name__"), function.__code__.co_qualname)
@@ -454,7 +461,7 @@ class Reach:
         if "__del__" in names.functions:  # it may run after the variables have been put back
             self.impure.add("`__del__`")
         for name in sorted(names.set_globals):
-            self.variables[id(namespace), name] = Variable(namespace, name)
+            self._follow_variable(namespace, name, [])  # the user can read what it holds
             self.set_variables[id(namespace), name] = Variable(namespace, name)
         for name, *attributes in sorted(names.paths):
             if name in namespace or name in names.set_globals:

@@ -12,6 +12,8 @@ import gc
 import pickle
 import random
 import re
+from _thread import LockType
+from array import array
 from collections import OrderedDict, defaultdict, deque
 from contextlib import suppress
 from functools import partial
@@ -103,8 +105,8 @@ class Snapshot:
             if visible.impure and not way.is_in_library and len(seen) < len(batch):
                 self._add_objects([each for each in batch if id(each) not in ids], way, reach)
         # The processes of a simulation cannot be wound back.
-        kept = visible.of_simulations
-        self.unrestorable.update(kept[place] for place in kept.keys() & reach.ids)
+        for place in visible.of_simulations.keys() & reach.ids:
+            self.unrestorable.add(f"a simulation that is kept in `{visible.of_simulations[place]}`")
         for name, cell in reach.set_cells.values():
             if id(cell) in ids:
                 self._add(name, cell, _CELL)
@@ -171,6 +173,8 @@ class Snapshot:
         if issubclass(kind, type) or not reach.understands(kind):
             return set()
         keepers = _keepers_of(kind)
+        if issubclass(kind, np.random.BitGenerator) and "spawn" in reach.of_others:
+            keepers = None  # the number of its children is read-only
         restorable = [] if keepers is None else list(filter(_is_restorable, batch))
         for keeper in keepers or ():
             for each in restorable:
@@ -346,9 +350,20 @@ def _attributes_of(instance: object) -> Any:
     return object.__getattribute__(instance, "__dict__")
 
 
-def _write_array(array: Any, old: bytes) -> None:
-    if array.flags.writeable:  # or else it is a view, and changes back with its base
-        np.copyto(array, np.frombuffer(old, array.dtype).reshape(array.shape))
+def _write_array(target: Any, old: bytes) -> None:
+    if target.flags.writeable:  # or else it is a view, and changes back with its base
+        np.copyto(target, np.frombuffer(old, target.dtype).reshape(target.shape))
+
+
+def _write_numbers(numbers: array[Any], old: bytes) -> None:
+    numbers[:] = array(numbers.typecode, old)
+
+
+def _write_lock(lock: Any, was_locked: bool) -> None:  # noqa: FBT001  (as read)
+    if was_locked:
+        lock.acquire(blocking=False)
+    else:
+        lock.release()
 
 
 def _pickled(read: Callable[[Any], Any], write: Callable[[Any, Any], object]) -> _Keeper:
@@ -384,6 +399,8 @@ _OF_COMPILED_CLASSES: Final[dict[type, _Keeper]] = {
     bytearray: _collection(bytearray, bytearray.extend),
     set: _collection(set, set.update),
     np.ndarray: _Keeper(np.ndarray.tobytes, _write_array, eq),
+    array: _Keeper(array.tobytes, _write_numbers, eq),
+    LockType: _Keeper(methodcaller("locked"), _write_lock, eq),
     random.Random: _RANDOM,
     np.random.RandomState: _RANDOM_STATE,
     **dict.fromkeys(np.random.BitGenerator.__subclasses__(), _BIT_GENERATOR),

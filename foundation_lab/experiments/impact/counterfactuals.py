@@ -14,7 +14,7 @@ from foundation_lab.analytics.objectives.error_budget import bad_shares
 from foundation_lab.analytics.streams.end_to_end import derived_work
 from foundation_lab.analytics.streams.ledger import ledger_of
 from foundation_lab.errors import InvalidRecording, ignoring_warnings
-from foundation_lab.experiments.models.carried_state import require_same_start
+from foundation_lab.experiments.models.carried_state import InheritedState, require_same_start
 from foundation_lab.experiments.models.source import model_to_repeat, obstacle_to_unasked_rerun
 from foundation_lab.experiments.rerun_progress import RerunProgress
 from foundation_lab.recording.fault_spans import fault_spans
@@ -49,6 +49,8 @@ def unless_impossible(measure: Callable[[Recording], _T], run: Recording) -> _T 
         return obstacle
     try:
         return measure(run)
+    except InheritedState as error:
+        return error.clause
     except Exception as error:  # noqa: BLE001  (the user's model may raise anything)
         return f"a rerun failed with {type(error).__name__}"
 

@@ -30,7 +30,7 @@ from foundation_lab.experiments.failures import UnusableModel, WithDefects
 from foundation_lab.experiments.models.edits import changed_between
 from foundation_lab.experiments.models.function import FunctionSource
 from foundation_lab.experiments.outcome import figures_in
-from foundation_lab.experiments.reuse.parts import digests_of_parts
+from foundation_lab.experiments.reuse.parts import CONTENTS, digests_of_parts
 from foundation_lab.experiments.settings import printable
 from foundation_lab.recording.origin import model_of
 from foundation_lab.recording.recording import Recording
@@ -49,27 +49,41 @@ _RESEEDING: Final = frozenset({"seed", "set_state", "setstate", "state"})
 """Code that names one of these attributes may reset a generator at the start of each run."""
 
 
-def require_same_start(run: Recording) -> None:
+class InheritedState(InvalidRecording):
+    """A run cannot be repeated, because of what runs have changed; `clause` names that."""
+
+    def __init__(self, message: str, clause: str = "") -> None:
+        super().__init__(message)
+        self.clause = clause
+
+
+def require_same_start(run: Recording, *, is_rerun_over: bool = False) -> None:
     """Check that a rerun would not be affected by what runs of its model have changed.
 
+    A replay with more load may use up a stock that would have lasted for the run itself. So unless
+    the state only grows, as a log or a memo does, check again when the rerun is over.
+
     Raises:
-        InvalidRecording: It would be.
+        InvalidRecording: It would be, or may have been.
     """
     source = model_of(run)
     if not isinstance(source, FunctionSource) or source.definition is None:
         return
     with turn():
-        changed = source.definition.changed_by_runs()
-        if not changed or source.edits():  # an edit has a warning, and changes any repeat
+        parts = source.definition.changed_by_runs()
+        only_grows = all(CONTENTS in part.path for part in parts)
+        # An edit has its own warning, and changes any repeat.
+        if not parts or (is_rerun_over and only_grows) or source.edits():
             return
-        permission = source.permission_to_repeat()
+        changed, permission = set(map(str, parts)), source.permission_to_repeat()
         if permission.obstacle or source.cut_short_at is not None:  # a repeat would go further
-            _warn_of_state(source, changed)
+            if not is_rerun_over:
+                _warn_of_state(source, changed)
             return
         with permission.without_trace():
             is_same = _gives(run, lambda: source.repeat(is_muted=True))
     if not is_same:
-        raise InvalidRecording(_refusal(source, changed))
+        raise InheritedState(_refusal(source, changed), _cause(changed))
 
 
 def checked_run(model: FunctionModel, seed: int, check: Check = None) -> Any:
@@ -171,11 +185,14 @@ def _work_of(result: Any) -> list[object]:
     return [msgspec.msgpack.encode(figures_in(result))]
 
 
+def _cause(changed: Collection[str]) -> str:
+    listed = first_few(sorted(changed), 3)
+    return printable(f"its runs change {listed}, and the same seed then gives other results")
+
+
 def _refusal(source: FunctionSource, changed: Collection[str]) -> str:
-    return printable(
-        f"Cannot rerun {source.name}, because its runs change {first_few(sorted(changed), 3)}, and "
-        "the same seed then gives other results. Create that state inside the function."
-    )
+    remedy = "Create that state inside the function."
+    return printable(f"Cannot rerun {source.name}, because {_cause(changed)}. {remedy}")
 
 
 def _on_generators(source: FunctionSource, names: Collection[str]) -> str:

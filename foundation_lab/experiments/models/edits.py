@@ -41,12 +41,12 @@ class Definition:
         edited = changed_between(self._digests, now) - self._state
         return tuple(sorted({str(part) for part in edited if CONTENTS not in part.path}))
 
-    def changed_by_runs(self) -> set[str]:
-        """Return the names of the model's own state that is no longer as before the run."""
+    def changed_by_runs(self) -> set[Part]:
+        """Return the parts of the model's own state that are no longer as before the run."""
         if not self._state:
             return set()
         now = digests_of_parts(self._function, self._arguments)
-        return set(map(str, changed_between(self._digests, now) & self._state))
+        return changed_between(self._digests, now) & self._state
 
 
 def has_recordings(function: Any) -> bool:

@@ -332,7 +332,7 @@ class FunctionSource:
     @property
     def subject(self) -> Subject:
         """The function with the user's other objects that its runs get."""
-        return Subject(self.function, {**self.arguments, "inject": self.faults.added})
+        return Subject(self.name, self.function, {**self.arguments, "inject": self.faults.added})
 
     def permission_to_repeat(self) -> Permission:
         """Return whether the function may be called although the user has not asked for that."""

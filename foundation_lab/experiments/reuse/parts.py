@@ -23,7 +23,6 @@ from foundation_lab._user_code.bytecode import (
 )
 from foundation_lab._user_code.own_code import PRODUCT
 from foundation_lab.errors import ignoring_warnings
-from foundation_lab.experiments.containment import MARK
 from foundation_lab.experiments.reuse.caches import CACHED_FUNCTION
 from foundation_lab.experiments.reuse.fingerprint import (
     _PLAIN,
@@ -47,6 +46,9 @@ _RUN_STATE_MODULES: Final = tuple(
 _HELD: Final = " (held)"
 """Marks a function or class to which the model has a direct reference. The model keeps using it
 even if its name is bound to a new definition."""
+
+MARK: Final = "_lab_repeatable"
+"""The attribute that `lab.repeatable` sets on a function. Setting it is no edit."""
 
 CONTENTS: Final = " (contents)"
 """Ends the path of what a log or a cache holds. That is state, whoever has changed it."""

@@ -167,7 +167,9 @@ def _drain(
                     close_all(sim)
         with suppress(Exception):  # the run shares the recorder, whose pending rows hold processes
             sim.recorder.flush()
-    return DrainResult(failure="Ctrl-C interrupted that") if watchdog.is_interrupted else result
+    return (
+        DrainResult(failure="Ctrl-C ended the drain phase") if watchdog.is_interrupted else result
+    )
 
 
 def _observed(phase: _DrainPhase, watchdog: Watchdog) -> DrainResult | None:
@@ -265,8 +267,8 @@ class _DrainPhase:
         return next(self._sim._eid) + self._sim.telemetry.sequence
 
     def _is_exhausted(self) -> bool:
-        is_late = self._sim.now - self._end > _LONGEST_DRAIN * self._length
-        return self._steps() > self._last_step or is_late
+        ahead = self._sim.now - self._end
+        return self._steps() > self._last_step or ahead > _LONGEST_DRAIN * self._length
 
     def _limit_steps(self, _now: float) -> None:
         """Stop a model whose clock creeps, so that it would never reach the next `_check`."""

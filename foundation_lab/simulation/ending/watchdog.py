@@ -13,6 +13,7 @@ from __future__ import annotations
 import _thread
 import math
 import time
+from contextlib import suppress
 from typing import TYPE_CHECKING, Final, Self
 
 from foundation_lab.simulation.patching.originals import (
@@ -75,10 +76,11 @@ class Watchdog:
         return self
 
     def __exit__(self, kind: type[BaseException] | None, *_: object) -> bool:
-        with self._halting:
-            self._is_armed = False
-            if self.has_halted:
-                self._send(None)  # withdraws an exception that has not arrived yet
+        self._is_armed = False
+        # Wait for an exception that is just being sent. Withdrawing it instead would leave a flag
+        # set, with which Python 3.11 hangs as soon as a debugger or a profiler starts.
+        with suppress(_Halt), self._halting:
+            pass
         _release(self._ended)
         return kind is _Halt
 
@@ -111,15 +113,14 @@ class Watchdog:
             if self._is_armed:
                 self.has_halted = True
                 self._sim.stop()  # in case the exception ends only one process
-                self._send(_Halt)
+                _raise_in(self._thread)
 
-    def _send(self, exception: type[BaseException] | None) -> None:
-        from ctypes import c_ulong, py_object  # noqa: PLC0415  (not in every build of Python)
 
-        # Indexing finds the real function, even if virtual time has replaced the attribute.
-        c_api["PyThreadState_SetAsyncExc"](
-            c_ulong(self._thread), exception and py_object(exception)
-        )
+def _raise_in(thread: int) -> None:
+    from ctypes import c_ulong, py_object  # noqa: PLC0415  (not in every build of Python)
+
+    # Indexing finds the real function, even if virtual time has replaced the attribute.
+    c_api["PyThreadState_SetAsyncExc"](c_ulong(thread), py_object(_Halt))
 
 
 def _cost_of_loops() -> float:

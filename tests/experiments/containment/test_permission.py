@@ -222,6 +222,13 @@ def test_output_and_warnings_end_with_the_run(capfd, caplog):
     assert caplog.messages[-1] == "afterwards"
 
 
+def test_log_filter_sees_only_the_run(calls):
+    log = logging.Logger("shop")  # noqa: LOG001  (of this test alone)
+    log.addFilter(lambda _: calls.note())
+    assert obstacle_with(lambda _: log.warning("sold")) is None
+    assert len(calls) == TICKS
+
+
 def test_first_log_call_after_the_end_configures_nothing(monkeypatch):
     monkeypatch.setattr(logging.root, "handlers", [])
     assert obstacle_with(lambda sim: sim.now > END and logging.error("late")) is None  # noqa: LOG015
@@ -261,6 +268,7 @@ def test_other_thread_keeps_its_output(capsys, caplog):
     assert obstacle_of(model) is None
     thread.join()
     assert (capsys.readouterr().out, caplog.messages) == ("heard\n", ["heard"])
+    assert caplog.records[0].funcName == "speak"
 
 
 @pytest.mark.parametrize("is_shared", [True, False])

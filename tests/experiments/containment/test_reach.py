@@ -21,16 +21,18 @@ from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from unittest import mock
 
+import attrs
 import numpy as np
 import polars as pl
 import pytest
+import scipy.interpolate
 import scipy.stats
 import simpy
 from numpy import save as store
 
 import foundation_lab as fl
 from foundation_lab import lab
-from foundation_lab.testing import virtual_time
+from foundation_lab.testing import monitor, never, virtual_time
 from tests.experiments.containment.models import END, obstacle_of, obstacle_with, with_a_long_job
 
 LOG = logging.getLogger("shop")
@@ -134,7 +136,9 @@ async def connects():
 
 
 CHILD, HOOKED, LAZY, WRITER, SAMPLER = Child(), Hooked(), Lazy(), Writer(), Sampler()
-FRAME, MAILS, SEND, ARRAY = pl.DataFrame({"a": [1]}), queue.Queue(), mock.Mock(), np.zeros(1)
+FRAME, SEND, ARRAY = pl.DataFrame({"a": [1]}), mock.Mock(), np.zeros(1)
+DRAWS, saved = np.random.default_rng(1), functools.singledispatch(lambda _: None)
+saved.register(int, lambda _: touch())
 
 IMPURE = {
     "open": lambda _: open("out", "w").close(),  # noqa: PTH123
@@ -147,7 +151,8 @@ IMPURE = {
     "exit": lambda _: sys.exit(1),
     "polars": lambda _: pl.DataFrame({"a": [1]}).write_csv("out"),
     "frame": lambda _: FRAME.write_csv("out"),
-    "queue": lambda _: MAILS.put(1),
+    "spawn": lambda _: DRAWS.spawn(1),
+    "registered function": lambda _: saved(1),
     "mock": lambda _: SEND(),
     "numpy.save": lambda _: np.save("out", [1]),
     "renamed": lambda _: store("out", [1]),
@@ -217,6 +222,32 @@ def queues(sim):
         yield 15
 
 
+def ignoring_overflows():
+    with np.errstate(over="ignore"):
+        yield 1000
+
+
+@attrs.define
+class Price:
+    cents: float = attrs.field(validator=attrs.validators.ge(0))
+
+    @property
+    def doubled(self):
+        return Till().tax * self.cents
+
+
+class Till:
+    @functools.cached_property
+    def tax(self):
+        return 2
+
+
+@functools.singledispatch
+def described(_value):
+    return ""
+
+
+SPLINE = scipy.interpolate.CubicSpline([0, 10, 1000], [1, 1, 2])
 FROZEN, OUTPUT, COLUMN = scipy.stats.expon(), Path("out"), FRAME["a"].to_numpy()
 
 PURE = {
@@ -224,6 +255,14 @@ PURE = {
     "random": lambda _: (random.random(), np.random.exponential(), uuid.uuid4()),  # noqa: NPY002
     "numpy": lambda _: np.percentile(np.exp(np.arange(3)), 50) + np.pi,
     "column of a frame": lambda _: COLUMN[0],
+    "error state": lambda sim: sim.process(ignoring_overflows()),
+    "spline": lambda sim: SPLINE(sim.now),
+    "attrs": lambda sim: Price(sim.now).doubled,
+    "singledispatch": lambda sim: described(sim.now),
+    "queue": lambda _: queue.PriorityQueue().put(1),
+    "monitor": lambda sim: (
+        sim.now == 10 and monitor(sim, never("request.finished", outcome="error")).attach()
+    ),
     "local import": imports_numpy,
     "scipy": lambda _: (FROZEN.rvs(), scipy.stats.norm.rvs()),
     "dates": lambda sim: (datetime(2030, 1, 1, tzinfo=UTC) + timedelta(sim.now), time.time()),

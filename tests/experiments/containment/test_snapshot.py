@@ -1,5 +1,6 @@
 """After a drain phase, the user's variables are as they were at the end of the run."""
 
+import array
 import asyncio
 import contextvars
 import enum
@@ -8,8 +9,10 @@ import gc
 import importlib
 import itertools
 import pickle
+import queue
 import random
 import sys
+import threading
 import types
 from collections import Counter, OrderedDict, UserList, defaultdict, deque, namedtuple
 from copy import deepcopy
@@ -73,6 +76,7 @@ DATA = {
     ),
     "deque": (lambda: deque(maxlen=3), lambda data, now: data.append(now)),
     "bytearray": (bytearray, lambda data, _: data.append(1)),
+    "numbers": (lambda: array.array("d"), lambda data, now: data.append(now)),
     "user list": (UserList, lambda data, now: data.append(now)),
     "tuple": (lambda: Pair("a", []), lambda data, now: data.rows.append(now)),
     "namespace": (types.SimpleNamespace, lambda data, now: setattr(data, f"at{now:g}", now)),
@@ -102,6 +106,23 @@ def test_generator_goes_on_where_the_run_left_it(make):
     draws, expected = make(1), make(1)
     assert obstacle_with(lambda _: draws.random()) is None
     assert draws.random() == [expected.random() for _ in range(TICKS + 1)][-1]
+
+
+def test_queue_and_lock_are_put_back():
+    mails, lock = queue.Queue(), threading.Lock()
+    assert obstacle_with(lambda sim: (mails.put(1), sim.now == 110 and lock.acquire())) is None
+    assert (mails.qsize(), mails.unfinished_tasks, lock.locked()) == (TICKS, TICKS, False)
+
+
+def test_simulation_in_a_global_that_no_code_reads_is_kept(monkeypatch):
+    def model():
+        global CALLS  # noqa: PLW0603  (as users write it)
+        sim = CALLS = with_a_long_job(id)
+        return sim
+
+    monkeypatch.setitem(globals(), "CALLS", None)
+    assert "`CALLS`" in obstacle_of(model)
+    assert CALLS.now == END
 
 
 def test_variables_are_put_back(monkeypatch):

@@ -4,18 +4,8 @@ import pytest
 
 import foundation_lab as fl
 from foundation_lab import lab
-from foundation_lab.experiments.models.function import FunctionSource
 from foundation_lab.reporting.findings import faults as report_data
 from tests.reporting.pages import sheets
-
-BUILDS = []
-
-
-@pytest.fixture(autouse=True)
-def _counting_builds(monkeypatch):
-    """Count outside the model, whose own variables a rerun puts back."""
-    build = FunctionSource.build
-    monkeypatch.setattr(FunctionSource, "build", lambda source: BUILDS.append(1) or build(source))
 
 
 def depot(seed=1, pause=(20, 30), outages=((70, 10),)):
@@ -35,9 +25,7 @@ def depot(seed=1, pause=(20, 30), outages=((70, 10),)):
 
 
 def run_of(**arguments):
-    run = lab.run(depot, until=120, overrides=arguments)
-    BUILDS.clear()
-    return run
+    return lab.run(depot, until=120, overrides=arguments)
 
 
 def faults_of(run, **options):
@@ -50,7 +38,7 @@ def sheets_of(run, tmp_path):
 
 
 @pytest.mark.parametrize("pause", [(20, 30), (60, 40), (75, 30), (75, 99)])
-def test_each_stream_gets_its_own_fault_and_recovery(pause, tmp_path):
+def test_each_stream_gets_its_own_fault_and_recovery(built_seeds, pause, tmp_path):
     run = run_of(pause=pause)
     rows = {row.stream: row for row in faults_of(run).rows}
     assert {name: [each.target for each in row.faults] for name, row in rows.items()} == {
@@ -70,7 +58,7 @@ def test_each_stream_gets_its_own_fault_and_recovery(pause, tmp_path):
         for line in opening.splitlines()
         if "store" in line and "web" in line and "jobs" not in line
     ]
-    assert len(BUILDS) == 3
+    assert len(built_seeds) == 1 + 3
 
     joint = lab.impact(run).table.filter(stream="web", compared_with="no faults").row(0, named=True)
     start = min(70, pause[0])
@@ -92,10 +80,10 @@ def test_workbook_has_the_rows_of_the_impact_table(tmp_path):
 
 
 @pytest.mark.parametrize(("outages", "calls"), [(7, 9), (8, 1)])
-def test_many_faults_get_the_during_table_in_every_format(outages, calls, tmp_path):
+def test_many_faults_get_the_during_table_in_every_format(built_seeds, outages, calls, tmp_path):
     run = run_of(outages=[(60 + 5 * number, 1) for number in range(outages)])
     faults = faults_of(run)
-    assert len(BUILDS) == calls
+    assert len(built_seeds) == 1 + calls
     assert faults.rows[0].compared_with == ("before" if calls == 1 else "no faults")
     assert bool(faults.splits) == (calls > 1)
     assert sheets_of(run, tmp_path)["impact"][0][-1] == faults.rows[0].compared_with

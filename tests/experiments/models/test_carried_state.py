@@ -79,6 +79,12 @@ def test_replay_with_other_outcomes_is_refused():
         lab.replay(lab.run(with_a_stock(70), until=10), seed=2)
 
 
+def test_replay_that_uses_up_what_the_first_run_left_is_refused():
+    assert lab.replay(lab.run(with_a_stock(1000), until=10), until=30).facts.until == 30
+    with pytest.raises(InvalidRecording, match="stock"):
+        lab.replay(lab.run(with_a_stock(170), until=10), until=30)
+
+
 def test_replay_that_would_fail_on_what_is_left_is_refused():
     jobs = [0.1] * 60
     with pytest.raises(InvalidRecording, match="jobs"):

@@ -42,11 +42,8 @@ def run_of(*faults, until=60, **options):
     return lab.run(lambda seed=1: shop(*faults, seed=seed, **options), until=until)
 
 
-def test_crashes_in_a_loop_share_a_row_and_all_reports_share_their_reruns():
-    builds = []
-
+def test_crashes_in_a_loop_share_a_row_and_all_reports_share_their_reruns(built_seeds):
     def council(seed=1):
-        builds.append(seed)
         sim = shop(seed=seed)
         agents = AgentRegistry(sim, network=Network(sim, latency=0.01))
         team = [agents.register(name) for name in "abc"]
@@ -65,7 +62,7 @@ def test_crashes_in_a_loop_share_a_row_and_all_reports_share_their_reruns():
     assert not answer_on(run).card.findings
     assert "majority_vote" in [row["stream"] for row in read_table(render(run), "overview")]
     assert "10 <code>majority_vote</code> votes failed" in run._repr_html_()
-    assert len(builds) == 1 + 1 + len("abc")
+    assert len(built_seeds) == 1 + 1 + len("abc")
 
 
 def test_an_edited_model_is_not_repeated_for_a_report_and_impact_warns(monkeypatch):

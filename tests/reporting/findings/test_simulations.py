@@ -1,6 +1,6 @@
 """The answer on a simulation: its faults with their effects, or else its figures."""
 
-import itertools
+import random
 import re
 
 import pytest
@@ -143,11 +143,10 @@ def test_the_size_of_a_run_decides_whether_it_is_repeated(monkeypatch, limit):
 
 
 def test_a_model_that_is_not_deterministic_is_not_compared_with_its_repeat():
-    numbers = itertools.count(1)
-
+    @lab.repeatable
     def model(seed=1):
         sim = Simulation(seed)
-        db = Backend(sim, "db", service_time=0.1 * next(numbers))
+        db = Backend(sim, "db", service_time=0.1 + random.SystemRandom().random() / 10)
         Workload(sim, "web", constant_rate(2), db.request)
         inject(sim, db, Outage(), when=WINDOW)
         return sim
@@ -156,10 +155,21 @@ def test_a_model_that_is_not_deterministic_is_not_compared_with_its_repeat():
 
 
 def test_a_repeat_that_fails_does_not_cost_the_report():
-    models = [shop(OUTAGE)]
-    found = answer_of(lambda seed=1: models.pop()(seed))
+    def model(seed=1):
+        sim = shop(OUTAGE)(seed)
+        faults = []
+        sim.telemetry.attach("faults", "fault.injected", faults.append)
+        sim.call_at(31, faults.pop)
+        return sim
+
+    found = answer_of(model)
     assert found.is_trouble
-    assert "a rerun failed with IndexError" in printed(found.card)
+    assert "a rerun failed with SimulationFailed" in printed(found.card)
+
+
+def test_a_report_names_the_state_that_a_repeat_would_inherit():
+    models = [shop(OUTAGE)]
+    assert "<lambda>.models" in printed(answer_of(lambda seed=1: models.pop()(seed)).card)
 
 
 @pytest.mark.parametrize("seed", range(3))

@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import cProfile
 import signal
 import threading
 import warnings
@@ -53,6 +54,12 @@ def test_loop_that_never_yields_is_halted_and_its_data_put_back(act):
     rows = []
     assert "stood still" in obstacle_with(lambda sim: (rows.append(1), act(sim)))
     assert len(rows) == TICKS
+
+
+@pytest.mark.usefixtures("impatient")
+def test_profiler_works_after_a_halt():
+    assert obstacle_with(spin)
+    assert cProfile.Profile().runcall(lambda: 1) == 1
 
 
 @pytest.mark.usefixtures("impatient")

@@ -201,19 +201,13 @@ def test_an_absurd_overlap_is_refused():
         lab.percentiles(requests(range(50_000)), window=20_000, every=1)
 
 
-def test_a_sweep_refuses_too_many_windows_after_one_rerun(monkeypatch):
+def test_a_sweep_refuses_too_many_windows_after_one_rerun(monkeypatch, built_seeds):
     monkeypatch.setenv("FOUNDATION_LAB_KEEP_RUNS", "off")
-    seeds = []
-
-    def counted(seed):
-        seeds.append(seed)
-        return depot(seed)
-
-    sweep = lab.sweep(counted, seeds=3, until=10, **QUIET)
-    seeds.clear()
+    sweep = lab.sweep(depot, seeds=3, until=10, **QUIET)
+    built_seeds.clear()
     with pytest.raises(ValueError, match="300,000"):
         lab.percentiles(sweep, stream="web", window=1e-4)
-    assert len(set(seeds)) == 1
+    assert len(set(built_seeds)) == 1
 
 
 def test_windows_require_times():
