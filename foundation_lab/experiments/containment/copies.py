@@ -49,11 +49,11 @@ def _refilled(original: Any, entries: list[tuple[Any, Any]]) -> object:
     function = original.__wrapped__
     known: list[Any] = []
 
-    @lru_cache(original.cache_parameters()["maxsize"])
     @wraps(function)
-    def copy(*arguments: Any, **keywords: Any) -> Any:
+    def answer(*arguments: Any, **keywords: Any) -> Any:
         return known.pop() if known else function(*arguments, **keywords)
 
+    copy = lru_cache(original.cache_parameters()["maxsize"])(answer)
     for key, result in entries:
         arguments, keywords = _call_of(key)
         known[:] = [result]
@@ -72,7 +72,7 @@ def _call_of(key: Any) -> tuple[tuple[Any, ...], dict[str, Any]]:
 
 @cache
 def _keyword_mark() -> object:
-    probe = cache(dict)
+    probe: Any = cache(dict)
     probe(a=1)
     ((key, _),) = entries_of(probe)
     return key[0]

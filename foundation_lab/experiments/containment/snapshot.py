@@ -12,6 +12,7 @@ import gc
 import pickle
 import random
 import re
+import threading
 from _thread import LockType
 from array import array
 from collections import OrderedDict, defaultdict, deque
@@ -96,20 +97,7 @@ class Snapshot:
         self._copiers: dict[int, Callable[[], object]] = {}
         self._holders: list[tuple[Variable, int]] = []
         self._add_variables(reach)
-        visible = visible or reach
-        ids = visible.ids | {id(_value_of(each)) for each in visible.copyable.values()}
-        names = {id(each): way for way, batch in visible.objects for each in batch}
-        for way, batch in reach.objects:
-            if seen := [each for each in batch if id(each) in ids]:
-                self.unrestorable |= self._add_objects(seen, names.get(id(seen[0]), way), reach)
-            if visible.impure and not way.is_in_library and len(seen) < len(batch):
-                self._add_objects([each for each in batch if id(each) not in ids], way, reach)
-        # The processes of a simulation cannot be wound back.
-        for place in visible.of_simulations.keys() & reach.ids:
-            self.unrestorable.add(f"a simulation that is kept in `{visible.of_simulations[place]}`")
-        for name, cell in reach.set_cells.values():
-            if id(cell) in ids:
-                self._add(name, cell, _CELL)
+        self._add_data(reach, visible or reach)
 
     def __enter__(self) -> Self:
         self._lend_copies()
@@ -131,12 +119,37 @@ class Snapshot:
     def drawn_from(self) -> set[str]:
         """Return the names of the variables whose random generators have changed since."""
         copies = (copy for copy in self._copies if copy.keeper in _OF_GENERATORS)
-        return {copy.name for copy in copies if copy.has_changed()}
+        return {copy.name for copy in copies if any(copy.changed())}
 
     def shared_with(self, other: Reach) -> set[str]:
         """Return the names of the variables whose data other code can reach too."""
         places = {*other.ids, *other.classes, *other.variables}
-        return {copy.name for copy in self._copies if copy.place in places}
+        return {copy.name for copy in self._copies if not places.isdisjoint(copy.places)}
+
+    def _add_data(self, reach: Reach, visible: Reach) -> None:
+        ids = visible.ids | {id(_value_of(each)) for each in visible.copyable.values()}
+        names = {id(each): way for way, batch in visible.objects for each in batch}
+        found: list[tuple[Way, list[Any]]] = []
+        whole: list[Any] = []
+        for way, batch in reach.objects:
+            if seen := [each for each in batch if id(each) in ids]:
+                found.append((way_there := names.get(id(seen[0]), way), seen))
+                if not _can_be_put_back(seen, reach):
+                    self.unrestorable.add(phrase_for(seen[0], Way(way_there.variable)))
+                    whole += seen
+            if visible.impure and not way.is_in_library and len(seen) < len(batch):
+                found.append((way, [each for each in batch if id(each) not in ids]))
+        # Such an object must keep its parts too: a cycle whose list is emptied would just end.
+        spared = Reach({"": whole}, None).ids
+        for way, batch in found:
+            if rest := [each for each in batch if id(each) not in spared]:
+                self._add_objects(rest, way, reach)
+        # The processes of a simulation cannot be wound back.
+        for place in visible.of_simulations.keys() & reach.ids:
+            self.unrestorable.add(f"a simulation that is kept in `{visible.of_simulations[place]}`")
+        for name, cell in reach.set_cells.values():
+            if id(cell) in ids:
+                self._add(name, [cell], _CELL)
 
     def _add_variables(self, reach: Reach) -> None:
         for place, variable in (reach.set_variables | reach.copyable).items():
@@ -151,7 +164,7 @@ class Snapshot:
     def _add_attributes(self, owner: Any, reach: Reach) -> None:
         """Add the attributes of a class, a function or a module that code may assign."""
         if reach.set_attributes is None:
-            self._add(owner.__name__, owner, _NAMESPACE)
+            self._add(owner.__name__, [owner], _NAMESPACE)
             return
         for name in reach.set_attributes:
             # An attribute that does not exist yet is of no use to any other code.
@@ -161,33 +174,27 @@ class Snapshot:
     def _add_variable(self, variable: Variable, place: object) -> None:
         owner, name = variable
         shown = name if isinstance(owner, dict) else f"{owner.__name__}.{name}"
-        self._copies.append(_Copy(shown, variable, _VARIABLE, _VARIABLE.read(variable), place))
+        self._copies.append(
+            _Copy(shown, [variable], _VARIABLE, [_read_variable(variable)], [place])
+        )
 
-    def _add_objects(self, batch: list[Any], way: Way, reach: Reach) -> set[str]:
-        """Add objects of one class, and return a phrase for those that cannot be put back."""
+    def _add_objects(self, batch: list[Any], way: Way, reach: Reach) -> None:
         kind = type(batch[0])
         if kind is FunctionType or issubclass(kind, ModuleType):
             for each in batch:
                 self._add_attributes(each, reach)
-            return set()
-        if issubclass(kind, type) or not reach.understands(kind):
-            return set()
-        keepers = _keepers_of(kind)
-        if issubclass(kind, np.random.BitGenerator) and "spawn" in reach.of_others:
-            keepers = None  # the number of its children is read-only
-        restorable = [] if keepers is None else list(filter(_is_restorable, batch))
-        for keeper in keepers or ():
-            for each in restorable:
-                self._add(way.variable, each, keeper)
-        return set() if len(restorable) == len(batch) else {phrase_for(batch[0], Way(way.variable))}
+        elif _has_state(kind, reach) and _can_be_put_back(batch, reach):
+            for keeper in _keepers_of(kind) or ():
+                self._add(way.variable, batch, keeper)
 
-    def _add(self, name: str, target: Any, keeper: _Keeper) -> None:
-        self._copies.append(_Copy(name, target, keeper, keeper.read(target), id(target)))
+    def _add(self, name: str, targets: list[Any], keeper: _Keeper) -> None:
+        states = list(map(keeper.read, targets))
+        self._copies.append(_Copy(name, targets, keeper, states, list(map(id, targets))))
 
     def _put_back(self) -> None:
         for copy in self._copies:
-            if copy.has_changed():
-                copy.keeper.write(copy.target, copy.state)
+            for target, state in copy.changed():
+                copy.keeper.write(target, state)
 
     def _lend_copies(self) -> None:
         # Two variables may hold one counter, and then get one copy.
@@ -209,16 +216,42 @@ class _Keeper(NamedTuple):
 
 
 class _Copy(NamedTuple):
-    """A part of an object's state, and the `place` by which `Reach` knows that object."""
+    """A part of the state of some objects, and the `places` by which `Reach` knows them."""
 
     name: str
-    target: Any
+    targets: list[Any]
     keeper: _Keeper
-    state: Any
-    place: object
+    states: list[Any]
+    places: list[object]
 
-    def has_changed(self) -> bool:
-        return not self.keeper.is_same(self.keeper.read(self.target), self.state)
+    def changed(self) -> Iterator[tuple[Any, Any]]:
+        """Yield each object that has changed, with its old state."""
+        read, _, is_same = self.keeper
+        for target, state in zip(self.targets, self.states, strict=True):
+            if not is_same(read(target), state):
+                yield target, state
+
+
+def _has_state(kind: type, reach: Reach) -> bool:
+    """Return whether the instances of a class are data that the walk has looked into."""
+    return reach.understands(kind) and not issubclass(kind, type | FunctionType | ModuleType)
+
+
+def _can_be_put_back(batch: list[Any], reach: Reach) -> bool:
+    """Return whether keepers cover all state of some objects of one class."""
+    kind = type(batch[0])
+    if not _has_state(kind, reach):
+        return True
+    if kind is CACHED_FUNCTION:  # without a limit, its results are in a plain dict
+        return all(each.cache_parameters()["maxsize"] is None for each in batch)
+    if issubclass(kind, ref):  # its callback may have removed it from a weak container for good
+        return all(each.__callback__ is None for each in batch)
+    if kind is np.ndarray:
+        return not any(each.dtype.hasobject for each in batch)
+    if issubclass(kind, np.random.BitGenerator) and "spawn" in reach.of_others:
+        return False  # the number of its children is read-only
+    # Any library's thread may be waiting on a condition, such as that of a queue.
+    return kind is not threading.Condition and _keepers_of(kind) is not None
 
 
 def _keepers_of(kind: Any) -> list[_Keeper] | None:
@@ -244,14 +277,6 @@ def _is_stateless(cls: type) -> bool:
     if cls in _STATELESS or cls is CACHED_FUNCTION or issubclass(cls, BaseException):
         return True
     return _STATELESS_BY_NAME.fullmatch(cls.__name__) is not None
-
-
-def _is_restorable(value: Any) -> bool:
-    if type(value) is CACHED_FUNCTION:  # without a limit, its results are in a plain dict
-        return value.cache_parameters()["maxsize"] is None
-    if isinstance(value, ref):  # its callback may have removed it from a weak container for good
-        return value.__callback__ is None
-    return not (type(value) is np.ndarray and value.dtype.hasobject)
 
 
 # -- Variables -------------------------------------------------------------------------------------
@@ -282,8 +307,7 @@ def _write_variable(variable: Variable, old: list[Any]) -> None:
         del namespace[name]
 
 
-def _write_namespace(owner: Any, old: list[Any]) -> None:
-    members = dict(_pairs_in(old))
+def _write_namespace(owner: Any, members: dict[str, Any]) -> None:
     for name in vars(owner).keys() | members.keys():
         variable, state = Variable(owner, name), [members[name]] if name in members else []
         if not _are_identical(_read_variable(variable), state):
@@ -319,23 +343,20 @@ def _write_slot(slot: Any, owner: object, old: list[Any]) -> None:
 # -- Containers, arrays and random generators ------------------------------------------------------
 
 
-def _read_mapping(base: Any, mapping: Any) -> list[Any]:
-    return [*base.keys(mapping), *base.values(mapping)]
+def _have_identical_items(new: dict[Any, Any], old: dict[Any, Any]) -> bool:
+    has_the_keys = len(new) == len(old) and all(map(is_, new, old))
+    return has_the_keys and all(map(is_, new.values(), old.values()))
 
 
-def _write_mapping(base: Any, mapping: Any, old: list[Any]) -> None:
+def _write_mapping(base: Any, mapping: Any, old: dict[Any, Any]) -> None:
     base.clear(mapping)
-    for key, value in _pairs_in(old):
+    for key, value in old.items():
         base.__setitem__(mapping, key, value)
 
 
-def _pairs_in(keys_and_values: list[Any]) -> Iterator[tuple[Any, Any]]:
-    half = len(keys_and_values) // 2
-    return zip(keys_and_values[:half], keys_and_values[half:], strict=True)
-
-
-def _mapping(base: type) -> _Keeper:
-    return _Keeper(partial(_read_mapping, base), partial(_write_mapping, base))
+def _mapping(base: Any) -> _Keeper:
+    write = partial(_write_mapping, base)
+    return _Keeper(lambda mapping: dict(base.items(mapping)), write, _have_identical_items)
 
 
 def _collection(base: Any, fill: Callable[[Any, Any], object]) -> _Keeper:
@@ -377,10 +398,13 @@ def _pickled(read: Callable[[Any], Any], write: Callable[[Any, Any], object]) ->
 
 _VARIABLE: Final = _Keeper(_read_variable, _write_variable)
 _CELL: Final = _Keeper(gc.get_referents, _write_cell)
-_NAMESPACE: Final = _Keeper(lambda owner: _read_mapping(dict, dict(vars(owner))), _write_namespace)
+_NAMESPACE: Final = _Keeper(
+    lambda owner: dict(vars(owner)), _write_namespace, _have_identical_items
+)
 _ATTRIBUTES: Final = _Keeper(
-    lambda instance: _read_mapping(dict, _attributes_of(instance)),
+    lambda instance: _attributes_of(instance).copy(),
     lambda instance, old: _write_mapping(dict, _attributes_of(instance), old),
+    _have_identical_items,
 )
 
 _RANDOM: Final = _Keeper(random.Random.getstate, random.Random.setstate, eq)

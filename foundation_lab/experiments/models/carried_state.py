@@ -96,14 +96,16 @@ def checked_run(model: FunctionModel, seed: int, check: Check = None) -> Any:
     with turn():
         start = _start_of(source)
         if check is None:
+            start.is_past = True
             return model.run(seed)
-        has_inherited = bool(start.changes_in(source))
+        inherited = start.changes_in(source) if start.is_past else set()
         generators = Snapshot(source.subject.reach()) if start.watches_generators else None
+        start.is_past = True
         result = model.run(seed)
         if generators is not None and (names := generators.drawn_from()):
             raise UnusableModel(_on_generators(source, names))
-        changed = start.changes_in(source)
-        if not has_inherited and not (changed and check == "first"):
+        changed = inherited or (start.changes_in(source) if check == "first" else set())
+        if not changed:
             return result
 
         permission = source.permission_to_repeat()
@@ -113,7 +115,7 @@ def checked_run(model: FunctionModel, seed: int, check: Check = None) -> Any:
         # The lists that a function returns may be the very variables that the repeat changes.
         expected = result if isinstance(result, Recording) else _work_of(result)
         with permission.without_trace(), sources_of_chance():
-            if has_inherited:
+            if inherited:
                 start.snapshot.rewind()
             if not _gives(expected, lambda: model.run(seed)):
                 raise UnusableModel(_refusal(source, changed))
@@ -134,7 +136,7 @@ class _Start:
         may_reseed = not _RESEEDING.isdisjoint(reach.of_others)
         self.watches_generators = self.snapshot.has_generators and not may_reseed
         self._digests = digests_of_parts(source.function, dict(source.arguments))
-        self._has_warned = False
+        self.is_past = self._has_warned = False
 
     def changes_in(self, source: FunctionSource) -> set[str]:
         """Return the variables that differ now. A worker may get a new function for each run."""

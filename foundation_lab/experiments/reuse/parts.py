@@ -14,6 +14,9 @@ from functools import lru_cache, partial
 from itertools import count, islice
 from types import CodeType, FunctionType, GeneratorType, MethodType, SimpleNamespace
 from typing import Any, Final, NamedTuple
+from zlib import crc32
+
+import numpy as np
 
 from foundation_lab._user_code.bytecode import (
     ATTRIBUTE_LOADS,
@@ -180,6 +183,9 @@ class _PartHasher(_Hasher):
             value = value.__wrapped__
         elif kind in {list, tuple} and {int, float}.issuperset(map(type, value)):
             value = [pickle.dumps(value)]  # fast enough for a million numbers
+        elif kind is np.ndarray and not value.dtype.hasobject:
+            content = np.ascontiguousarray(value).view(np.uint8).data
+            value = [str(value.dtype), value.shape, crc32(content)]
         elif kind in {set, frozenset} and len(value) > 2 * _MOST_ITEMS:
             value = [hash(frozenset(value))]  # it is compared only within this process
         elif kind in {*_DICTS, list, tuple, deque} and len(value) > 2 * _MOST_ITEMS:

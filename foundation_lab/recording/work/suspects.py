@@ -9,13 +9,15 @@ cannot, all that work has an unknown outcome; see `estimates`.
 from __future__ import annotations
 
 import math
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple
+from weakref import WeakKeyDictionary
 
 import numpy as np
 
 from foundation_lab.recording.aggregates.aggregates import Aggregates
 from foundation_lab.recording.aggregates.tally import OTHER
 from foundation_lab.recording.followed_work import Estimate
+from foundation_lab.recording.storage.parts import MemoryPart
 from foundation_lab.recording.work import from_aggregates, item_times, kinds, overdue
 from foundation_lab.recording.work.risky_faults import last_risk
 from foundation_lab.telemetry.events import fault
@@ -26,6 +28,9 @@ if TYPE_CHECKING:
 
     from foundation_lab.recording.events import Events
     from foundation_lab.recording.work.overdue import Counted, OpenWork
+
+_WITHOUT_SUSPECTS: Final[WeakKeyDictionary[MemoryPart, object]] = WeakKeyDictionary()
+"""The rows of healthy runs. Each is judged at its end, and its copies need not be judged again."""
 
 
 class Suspect(NamedTuple):
@@ -54,8 +59,14 @@ class Suspect(NamedTuple):
 
 def suspects_in(run: Events | Aggregates) -> list[Suspect]:
     """Return the groups with unusually old work or a backlog, by the heuristic or their totals."""
+    rows = None if isinstance(run, Aggregates) or not run._parts else run._parts[-1]
+    extent = len(run), run.facts.since, run.facts.until
+    if isinstance(rows, MemoryPart) and _WITHOUT_SUSPECTS.get(rows) == extent:
+        return []
     groups = _of_aggregates(run) if isinstance(run, Aggregates) else _of_recording(run)
     suspects = [group for group in groups if overdue.is_suspect(group.guess, group.totals, run)]
+    if isinstance(rows, MemoryPart) and not suspects:
+        _WITHOUT_SUSPECTS[rows] = extent
     had_fault = fault.Injected.event_name in run.counts
     at_risk_until = last_risk(run) if suspects and had_fault else -math.inf
     return [

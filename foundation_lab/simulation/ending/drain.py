@@ -158,9 +158,10 @@ def _drain(
             return DrainResult(failure=obstacle)
         sim._ending.is_drained = True
         result = DrainResult(failure="the model's clock stood still after the end of the run")
-        with Scope("model"), ignoring_warnings(), sim.telemetry._reopened(), watchdog:
+        with Scope("model"), ignoring_warnings(), watchdog:
             try:
-                result = _observed(_DrainPhase(sim, run, suspects), watchdog) or result
+                with sim.telemetry._reopened():
+                    result = _observed(_DrainPhase(sim, run, suspects), watchdog) or result
             finally:
                 watchdog.start_over()
                 if permit is not None:  # before its variables are put back

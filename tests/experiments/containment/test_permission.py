@@ -2,6 +2,7 @@
 
 import asyncio
 import functools
+import itertools
 import logging
 import sys
 import threading
@@ -180,6 +181,18 @@ def test_marked_model_runs_on_and_its_variables_are_put_back(mark, calls):
 
     assert obstacle_of(mark(model)) is None
     assert len(calls) > TICKS == len(rows)
+
+
+def test_marked_model_keeps_an_iterator_whole():
+    regions, rows = itertools.cycle(range(99)), []
+
+    @lab.repeatable
+    def model():
+        return with_a_long_job(lambda _: rows.append(next(regions)))
+
+    assert obstacle_of(model) is None
+    assert rows == list(range(TICKS))
+    assert set(itertools.islice(regions, 200)) == set(range(99))
 
 
 def test_mark_does_not_cover_the_effects_of_a_wrapper(calls):

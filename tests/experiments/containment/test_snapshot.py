@@ -108,10 +108,16 @@ def test_generator_goes_on_where_the_run_left_it(make):
     assert draws.random() == [expected.random() for _ in range(TICKS + 1)][-1]
 
 
-def test_queue_and_lock_are_put_back():
-    mails, lock = queue.Queue(), threading.Lock()
-    assert obstacle_with(lambda sim: (mails.put(1), sim.now == 110 and lock.acquire())) is None
-    assert (mails.qsize(), mails.unfinished_tasks, lock.locked()) == (TICKS, TICKS, False)
+def test_lock_is_put_back():
+    lock = threading.Lock()
+    assert obstacle_with(lambda sim: sim.now == 110 and lock.acquire()) is None
+    assert not lock.locked()
+
+
+def test_queue_that_any_thread_may_read_is_an_obstacle():
+    mails = queue.Queue()
+    assert "`mails`" in obstacle_with(lambda _: mails.put(1))
+    assert mails.qsize() == TICKS
 
 
 def test_simulation_in_a_global_that_no_code_reads_is_kept(monkeypatch):
