@@ -16,6 +16,8 @@ CYTHON: Final = "_cython_"
 PRODUCT_FOLDER: Final = Path(__file__).parents[1]
 FOLDERS_OF_PACKAGES: Final = frozenset({"site-packages", "dist-packages"})
 _LIBRARY_OF_PYTHON: Final = Path(os.__file__).parent
+_OF_PYTHON: Final = (_LIBRARY_OF_PYTHON, _LIBRARY_OF_PYTHON.with_name("DLLs"))
+"""Windows keeps the compiled modules of the standard library in a folder of their own."""
 
 
 @lru_cache(maxsize=1024)
@@ -24,7 +26,8 @@ def is_installed_file(path: str) -> bool:
     file = Path(path)
     if file.is_relative_to(PRODUCT_FOLDER):
         return file.suffix == ".py"
-    return file.is_relative_to(_LIBRARY_OF_PYTHON) or not FOLDERS_OF_PACKAGES.isdisjoint(file.parts)
+    is_of_python = any(map(file.is_relative_to, _OF_PYTHON))
+    return is_of_python or not FOLDERS_OF_PACKAGES.isdisjoint(file.parts)
 
 
 def is_own_module(name: str) -> bool:

@@ -43,12 +43,14 @@ def terminate(sim: Simulation, owner: object) -> None:
 def close_all(sim: Simulation) -> None:
     """Run the cleanup code of all processes and tasks now, and not in some garbage collection."""
     loop: Any = sim._coroutines.loop
-    for task in () if loop is None else loop.pending_tasks():
-        task._log_destroy_pending = False
-        _close_one(sim, task.get_coro(), "cr_frame")
-    for generator in () if loop is None else loop._asyncgens:
-        with suppress(Exception):
-            generator.aclose().send(None)
+    if loop is not None:
+        generators = list(loop._asyncgens)  # or the loop would take them over as their tasks end
+        for task in loop.pending_tasks():
+            task._log_destroy_pending = False
+            _close_one(sim, task.get_coro(), "cr_frame")
+        for generator in generators:
+            with suppress(Exception):
+                generator.aclose().send(None)
     for process in sim.living():
         close(sim, process, process._generator)
 

@@ -60,7 +60,7 @@ from foundation_lab._user_code.own_code import PRODUCT, is_own_module
 from foundation_lab.experiments.containment import copies, pure
 from foundation_lab.experiments.containment.code_names import Import, names_in
 from foundation_lab.experiments.reuse.caches import CACHED_FUNCTION
-from foundation_lab.experiments.reuse.fingerprint import object_of_the_process
+from foundation_lab.experiments.reuse.fingerprint import is_compiled, object_of_the_process
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
@@ -200,7 +200,7 @@ class Reach:
 
     def understands(self, kind: type) -> bool:
         """Return whether the walk looks into the instances of a class."""
-        return self._is_own(kind.__module__) or kind is np.ufunc or self._is_pure(kind)
+        return self._is_own_class(kind) or kind is np.ufunc or self._is_pure(kind)
 
     def _walk(self) -> None:
         while self._pending:
@@ -237,6 +237,10 @@ class Reach:
         if package not in self._own_packages:
             self._own_packages[package] = is_own_module(package)
         return self._own_packages[package]
+
+    def _is_own_class(self, cls: type) -> bool:
+        """Return whether a class is the user's own, and has code that can be read."""
+        return self._is_own(cls.__module__) and not is_compiled(cls)
 
     # -- Objects -------------------------------------------------------------------------------
 
@@ -294,7 +298,7 @@ class Reach:
         return None
 
     def _visit_instances(self, kind: type, batch: list[Any], way: Way) -> None:
-        if self._is_own(kind.__module__) and self._is_plain(kind):
+        if self._is_own_class(kind) and self._is_plain(kind):
             self._add_members_of(kind)
             for each in batch:
                 for name, value in list(object.__getattribute__(each, "__dict__").items()):
@@ -327,7 +331,7 @@ class Reach:
     # -- Classes -------------------------------------------------------------------------------
 
     def _visit_class(self, cls: type, _way: Way) -> None:
-        if self._is_own(cls.__module__):
+        if self._is_own_class(cls):
             self._whole_classes.update(cls.__mro__)
             self._add_members_of(cls)
         elif self._is_pure(cls):
@@ -342,7 +346,7 @@ class Reach:
         self._known_classes.add(cls)
         self._pending[Way()].append(type(cls))
         for base in cls.__mro__:
-            if not self._is_own(base.__module__):
+            if not self._is_own_class(base):
                 self._pending[Way()].append(base)
                 continue
             self.classes[id(base)] = base
@@ -364,9 +368,7 @@ class Reach:
     def _is_plain(self, cls: type) -> bool:
         """Return whether a class of the user has neither slots nor a library's methods."""
         bases = [base for base in cls.__mro__ if base not in _PLAIN_BASES]
-        return all(
-            self._is_own(each.__module__) and "__slots__" not in vars(each) for each in bases
-        )
+        return all(self._is_own_class(each) and "__slots__" not in vars(each) for each in bases)
 
     def _is_pure(self, cls: type) -> bool:
         if cls.__module__ == "builtins" and not cls.__flags__ & HEAP_TYPE:
@@ -375,7 +377,7 @@ class Reach:
 
     def _visit_descriptor(self, descriptor: Any, way: Way) -> None:
         self._use(descriptor.__name__)
-        if not self._is_own(descriptor.__objclass__.__module__):
+        if not self._is_own_class(descriptor.__objclass__):
             self._pending[way].append(descriptor.__objclass__)
 
     # -- Functions -----------------------------------------------------------------------------
@@ -581,7 +583,8 @@ def _is_special(name: str) -> bool:
 
 def _is_special_method(name: str, member: object) -> bool:
     is_method = type(member) in {FunctionType, staticmethod, classmethod, partial}
-    return is_method and _is_special(name) and name not in _CONSTRUCTORS
+    is_for_annotations = name.startswith("__annotate")  # from Python 3.14 on
+    return is_method and _is_special(name) and name not in _CONSTRUCTORS and not is_for_annotations
 
 
 def _begins_with_any(path: tuple[str, ...], beginnings: Iterable[tuple[str, ...]]) -> bool:

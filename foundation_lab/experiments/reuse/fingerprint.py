@@ -332,7 +332,7 @@ class _Hasher:
 
     def _home(self, value: Any) -> Variable | None:
         """Return the variable that defines a function or class of the user, if there is one."""
-        is_class = isinstance(value, type) and not _is_compiled(value)
+        is_class = isinstance(value, type) and not is_compiled(value)
         is_definition = is_class or isinstance(value, FunctionType)
         if not is_definition or not self._graph.is_own(value.__module__):
             return None
@@ -391,7 +391,7 @@ class _Hasher:
         is_of_product = variable.module.partition(".")[0] == PRODUCT
         if is_of_product or variable.value() is cls:
             return list(variable)
-        if _is_compiled(cls):
+        if is_compiled(cls):
             return [cls.__qualname__]
         return [*_outline(cls), _members(cls)]
 
@@ -451,7 +451,7 @@ def _is_flat_sequence(value: Any) -> bool:
     return type(value) in {list, tuple} and _PLAIN.issuperset(map(type, value))
 
 
-def _is_compiled(cls: type) -> bool:
+def is_compiled(cls: type) -> bool:
     """Return whether a class is written in C, Cython or Rust; then it has no members to edit."""
     kinds = GetSetDescriptorType | MethodDescriptorType | WrapperDescriptorType
     descriptors = [each for each in _members(cls).values() if isinstance(each, kinds)]

@@ -6,7 +6,6 @@ import itertools
 import logging
 import sys
 import threading
-import time
 import warnings
 from datetime import UTC, datetime
 
@@ -291,7 +290,7 @@ def test_data_that_another_thread_can_reach_is_an_obstacle(is_shared, is_timer):
     theirs = rows if is_shared else []
     thread = threading.Thread(target=lambda: (done.wait(), theirs.append(0)))
     if is_timer:
-        thread = threading.Timer(time.time(), theirs.append, [0])
+        thread = threading.Timer(3600, theirs.append, [0])
     thread.start()
     try:
         obstacle = obstacle_with(lambda sim: rows.append(sim.now))

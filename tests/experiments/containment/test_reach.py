@@ -32,6 +32,7 @@ from numpy import save as store
 
 import foundation_lab as fl
 from foundation_lab import lab
+from foundation_lab.experiments.containment import reach
 from foundation_lab.testing import monitor, never, virtual_time
 from tests.experiments.containment.models import END, obstacle_of, obstacle_with, with_a_long_job
 
@@ -312,6 +313,12 @@ def test_file_that_the_set_up_opened_is_an_obstacle(tmp_path):
     with (tmp_path / "log").open("w", encoding="utf-8") as file:
         assert obstacle_of(lambda: with_a_long_job(functools.partial(print, "x", file=file)))
     assert (tmp_path / "log").read_text(encoding="utf-8").count("\n") == 9
+
+
+def test_compiled_class_is_not_trusted_even_if_its_module_is_the_users(monkeypatch):
+    monkeypatch.setattr(reach, "is_own_module", lambda name: name in {"sqlite3", "tests"})
+    with contextlib.closing(sqlite3.connect(":memory:")) as db:
+        assert "Connection" in obstacle_with(lambda _: db.execute("select 1"))
 
 
 def test_any_method_counts_if_a_library_holds_the_object():
