@@ -95,12 +95,11 @@ def checked_run(model: FunctionModel, seed: int, check: Check = None) -> Any:
     source = model.source
     with turn():
         start = _start_of(source)
+        follows_a_run, start.has_run = start.has_run, True
         if check is None:
-            start.is_past = True
             return model.run(seed)
-        inherited = start.changes_in(source) if start.is_past else set()
+        inherited = start.changes_in(source) if follows_a_run else set()
         generators = Snapshot(source.subject.reach()) if start.watches_generators else None
-        start.is_past = True
         result = model.run(seed)
         if generators is not None and (names := generators.drawn_from()):
             raise UnusableModel(_on_generators(source, names))
@@ -128,7 +127,12 @@ def forget_start(source: object) -> None:
 
 
 class _Start:
-    """The variables of a model before the first run that an experiment made in this process."""
+    """The variables of a model before the first run that an experiment made in this process.
+
+    Attributes:
+        watches_generators: Whether it reaches a random generator that it cannot be reseeding.
+        has_run: Whether that first run has begun.
+    """
 
     def __init__(self, source: FunctionSource) -> None:
         reach = source.subject.reach()
@@ -136,7 +140,7 @@ class _Start:
         may_reseed = not _RESEEDING.isdisjoint(reach.of_others)
         self.watches_generators = self.snapshot.has_generators and not may_reseed
         self._digests = digests_of_parts(source.function, dict(source.arguments))
-        self.is_past = self._has_warned = False
+        self.has_run = self._has_warned = False
 
     def changes_in(self, source: FunctionSource) -> set[str]:
         """Return the variables that differ now. A worker may get a new function for each run."""
