@@ -71,6 +71,7 @@ SUITES = {
     # Do the answers about random systems agree with their oracles?
     "accuracy": (
         "tests/giving_up",
+        "tests/open_work",
         "tests/reporting/random_systems",
         "tests/time_units",
         "tests/twins",

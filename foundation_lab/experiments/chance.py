@@ -67,6 +67,16 @@ def noting_sources(function: object) -> Iterator[None]:
     sources += (crc32(repr(state).encode()) for state in states if state is not None)
 
 
+@contextmanager
+def continuing(states: list[Any]) -> Iterator[None]:
+    """Start the global generators where an earlier such block left them, and note their states."""
+    if states:
+        random.setstate(states[0])
+        np.random.set_state(states[1])  # noqa: NPY002
+    yield
+    states[:] = random.getstate(), np.random.get_state()  # noqa: NPY002
+
+
 def note_seeding(generator: random.Random) -> None:
     """Watch a generator of `random` that is being given a seed."""
     watched = _WATCHED.get()

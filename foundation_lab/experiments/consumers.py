@@ -14,17 +14,17 @@ from msgspec.structs import replace
 
 from foundation_lab.analytics.run_tables.aggregates import counted_stream
 from foundation_lab.analytics.streams.account import Account, Client, client_of
-from foundation_lab.measures.items import Items
+from foundation_lab.measures.items import Items, State
 from foundation_lab.measures.measure import measure
 from foundation_lab.measures.periods import started_in
 from foundation_lab.measures.study import Study
 from foundation_lab.measures.tally import Part, tally_of
 from foundation_lab.recording.aggregates.aggregates import Aggregates, partial_aggregates
+from foundation_lab.recording.aggregates.followed import condensed, started_from
 from foundation_lab.recording.aggregates.sketch import Sample
 from foundation_lab.recording.work import from_aggregates
 from foundation_lab.recording.work.from_aggregates import CountedWork
 from foundation_lab.recording.work.kinds import MESSAGES, Work
-from foundation_lab.recording.work.overdue import OpenWork
 from foundation_lab.telemetry.events import queue, server
 
 if TYPE_CHECKING:
@@ -77,20 +77,22 @@ def _servers(run: Recording | Aggregates, layout: Layout) -> Iterator[tuple[Clie
     if not layout.in_background:
         return
     totals = run if isinstance(run, Aggregates) else partial_aggregates(run, _OF_SERVERS)
-    # No event ties the end of a server's job to its start, so open jobs are known only as totals.
-    open_jobs = from_aggregates.open_jobs(totals, layout.name_of)
+    if run is not totals and (warm_up := run.facts.warm_up):
+        followed = tuple(started_from(warm_up, each) for each in run.facts.followed)
+        totals.facts = condensed(replace(totals.facts, followed=followed))
     for name in layout.in_background:
-        jobs = _counted_server(name, totals, layout, open_jobs.get(name, OpenWork()))
+        # No event ties the end of a job to its start, so open jobs are known only as totals.
+        left = from_aggregates.open_jobs(totals, name, layout.name_of)
         if isinstance(run, Aggregates):
-            yield counted_stream(run, name, jobs)
+            yield counted_stream(run, name, _counted_server(name, totals, layout, left))
         else:
-            yield _server_of_events(name, jobs, run, layout)
+            yield _server_of_events(name, left, run, layout)
 
 
 def _server_of_events(
-    name: str, jobs: CountedWork, run: Recording, layout: Layout
+    name: str, left: CountedWork, run: Recording, layout: Layout
 ) -> tuple[Client, Sample]:
-    """Return the finished jobs of a server from their events, with the open ones of `jobs`."""
+    """Return the finished jobs of a server from their events, with those that it `left`."""
     ended = run.frame(server.Finished, ["time", "service_id", "duration", "outcome"])
     services = ended["service_id"]
     replicas = [each for each in services.unique() if layout.name_of(each) == name]
@@ -99,29 +101,35 @@ def _server_of_events(
     items = Items.finished(ends - durations, durations, (ended["outcome"] != "ok").to_numpy())
 
     period = run.facts.warm_up or run.horizon[0], run.horizon[1]
-    left = jobs._replace(started=jobs.started - jobs.finished, finished=0, ok=0, durations=[])
     tallies = {"ended": tally_of(Part(items, run.horizon, np.array([period]))), "open": left.tally}
     figures = measure(Study.of(tallies, period))
+    late = [each.durations for each in left.unfinished if each.state == State.LATE_OK]
     client = client_of(
         name,
         figures.tally,
         figures.rows[0],
         Counter(ended["outcome"].filter(ends >= period[0])),
-        standstill=jobs.open_work.standstill,
-        total_age=jobs.open_work.total_age,
+        late=sum(each.size for each in late),
+        standstill=left.open_work.standstill,
+        total_age=left.open_work.total_age,
     )
-    return client, Sample.of(started_in(items, run.horizon, *period).latencies)
+    latencies = [started_in(items, run.horizon, *period).latencies]
+    latencies += (each.values.repeat(each.weights) for each in late)
+    return client, Sample.of(np.concatenate(latencies))
 
 
-def _counted_server(name: str, run: Aggregates, layout: Layout, left: OpenWork) -> CountedWork:
+def _counted_server(name: str, run: Aggregates, layout: Layout, left: CountedWork) -> CountedWork:
     started = sum(each.count for each in _groups(server.Called, name, run, layout))
     groups = _groups(server.Finished, name, run, layout)
     ended = sum((Counter(each.labels["outcome"]) for each in groups), Counter[str]())
     # Totals do not separate the durations of successes from those of failures.
-    durations = [each.measurements["duration"] for each in groups if ended["ok"] == ended.total()]
-    unfinished = from_aggregates.unfollowed(left, started - ended.total())
-    return CountedWork(
-        MESSAGES, started, ended.total(), ended["ok"], durations, left, ended, unfinished
+    durations = [each.measurements["duration"] for each in groups] + left.durations
+    return left._replace(
+        started=started,
+        finished=ended.total(),
+        ok=ended["ok"],
+        durations=durations if ended["ok"] == ended.total() else [],
+        outcomes=ended,
     )
 
 

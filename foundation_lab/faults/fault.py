@@ -12,6 +12,7 @@ from foundation_lab.distributions.distribution import as_distribution
 from foundation_lab.distributions.from_scipy import FromScipy, from_scipy, is_scipy, scipy_text
 from foundation_lab.simulation.arguments import with_method
 from foundation_lab.simulation.kernel.timer import Timer
+from foundation_lab.simulation.kernel.waiting import FaultWait
 from foundation_lab.telemetry import events
 from foundation_lab.telemetry.fault_kinds import TRAITS, Traits, traits_of
 from foundation_lab.units.quantities import HOW_TO_WRITE_SECONDS, Seconds, convert_fields
@@ -281,7 +282,7 @@ class Injection:
     def over(self) -> Wait:
         """The event that the fault ends; only while it is active."""
         if self._over is None:
-            self._over = self.sim.wait(f"the end of fault {self.fault_id!r}")
+            self._over = FaultWait(self.sim, f"the end of fault {self.fault_id!r}")
         return self._over
 
     @property

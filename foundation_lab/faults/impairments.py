@@ -25,7 +25,7 @@ from foundation_lab.faults.service_faults import (
     Slowing,
 )
 from foundation_lab.simulation.kernel.process import Process, ProcessTimeout
-from foundation_lab.simulation.kernel.waiting import Wait
+from foundation_lab.simulation.kernel.waiting import FaultWait, Wait
 from foundation_lab.units.instants import reached
 
 if TYPE_CHECKING:
@@ -153,7 +153,7 @@ class Impairments:
         for each in self.draw_struck(Hang):
             released = each.fault.release  # type: ignore[attr-defined]
             if not released:
-                yield each.sim.wait(f"an answer from {each.subject}, where the request hangs")
+                yield FaultWait(each.sim, f"an answer from {each.subject}, where the request hangs")
             elif not each.ended:
                 yield each.over
 
@@ -251,7 +251,7 @@ def _wait_for_lost(lost: list[Injection], what: str) -> Generator[Any, Any, None
     limits = [each.fault.detect_after for each in lost]  # type: ignore[attr-defined]
     noticed = [float(limit) for limit in limits if limit is not None]
     if not noticed:
-        yield first.sim.wait(f"an answer from {first.subject}: the {what} was lost")
+        yield FaultWait(first.sim, f"an answer from {first.subject}: the {what} was lost")
     else:
         yield min(noticed)
     raise ConnectionLost(f"the {what} was lost on its way: no answer from {first.subject}")
@@ -272,12 +272,12 @@ class Standstill:
     def __init__(self, env: Environment, processes: Iterable[Process]) -> None:
         self._env = env
         self._held: list[tuple[Process, Wait, float]] = []
-        ends = scheduled_ends(env)
+        ends = _scheduled_ends(env)
         for process in processes:
             end = ends.get(process)
             if end is not None:
                 process._stop_waiting()
-                stop = Wait(env, "a pause to end")
+                stop = FaultWait(env, "a pause to end")
                 process._wait_for(stop)
                 self._held.append((process, stop, end - env.now))
 
@@ -292,7 +292,7 @@ class Standstill:
         self._held.clear()
 
 
-def scheduled_ends(env: Environment) -> dict[Process, float]:
+def _scheduled_ends(env: Environment) -> dict[Process, float]:
     """Return the end of the wait of each process that waits for a number of seconds."""
     ends: dict[Process, float] = {}
     for time, rank, due in env._later:

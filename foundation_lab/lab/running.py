@@ -310,7 +310,7 @@ def finish(
     """
     from foundation_lab.recording.work.estimates import NEEDS_FUNCTION
     from foundation_lab.simulation.completion import complete
-    from foundation_lab.simulation.ending.drain import drained
+    from foundation_lab.simulation.drain.conclusion import drained
 
     require_events(sim.keep, sim.name)
     if sim.telemetry.sealed:

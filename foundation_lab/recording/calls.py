@@ -15,12 +15,13 @@ import polars as pl
 from foundation_lab import errors
 from foundation_lab.output.memory import free_bytes
 from foundation_lab.recording.call_roles import call_parts, has_role, kinds_with_role
+from foundation_lab.recording.followed_work import Failure
 from foundation_lab.recording.parents import enclosing_calls, spans_of
 from foundation_lab.recording.remembered import forget, if_remembered, remembered
 from foundation_lab.recording.storage.columnwise import conformed, constant, empty
 from foundation_lab.recording.storage.row_numbers import or_null
 from foundation_lab.telemetry.call_parts import FROM_FIELDS
-from foundation_lab.telemetry.event import NAMESPACE, SUBJECT_FIELDS
+from foundation_lab.telemetry.event import NAMESPACE, SUBJECT_FIELDS, catalogue
 from foundation_lab.telemetry.pattern import StoredName
 
 if TYPE_CHECKING:
@@ -28,6 +29,7 @@ if TYPE_CHECKING:
 
     from foundation_lab.recording.events import Events
     from foundation_lab.telemetry.call_parts import CallPart
+    from foundation_lab.telemetry.record import Record
 
 
 SCHEMA: Final = {
@@ -105,6 +107,21 @@ def calls_of(recording: Events, all_of: dict[str, CallPart] | None = None) -> pl
     else:
         calls = calls.with_columns(enclosing_calls(calls))
     return calls.hstack([clients_of(recording, calls)])[[*SCHEMA]]
+
+
+def call_ends() -> list[str]:
+    """Return the names of all events that complete a call, including those of users' classes."""
+    return [name for name, part in catalogue.call_parts().items() if part.completes]
+
+
+def failure_of_call(end: Record) -> Failure | None:
+    """Return the outcome and error of the call that an event completes, unless it succeeded."""
+    part: Any = catalogue[end.name].call_part
+    error = str(part.error or end.get(part.fields.get("error", "error")) or "")
+    outcome = part.outcome or end.get(part.fields.get("outcome", "outcome"))
+    if outcome is None:
+        outcome = _OUTCOME_OF_ERROR.get(error, "error") if error else "ok"
+    return None if outcome == "ok" else Failure(str(outcome), error)
 
 
 def has_calls(recording: Events) -> bool:

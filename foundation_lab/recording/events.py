@@ -49,7 +49,8 @@ from foundation_lab.recording.traces.attributes import with_attributes
 from foundation_lab.recording.traces.failures import with_root_errors, with_roots_of_requests
 from foundation_lab.recording.work.declared.open_spans import open_requests_or_spans
 from foundation_lab.recording.work.elsewhere import warn_if_work_is_elsewhere
-from foundation_lab.recording.work.estimates import unfollowed_suspects
+from foundation_lab.recording.work.estimates import estimates_in
+from foundation_lab.recording.work.followed_rows import followed_rows
 from foundation_lab.recording.work.kinds import REQUESTS, SESSIONS, Work, main_work, stream_named
 from foundation_lab.recording.work.period import period_between
 from foundation_lab.telemetry.event import catalogue, fields_of, is_dotted
@@ -492,13 +493,18 @@ class Events:
         return dataframes.with_facts_of(self, rows)
 
     def work(self, kind: str | None = None) -> pl.DataFrame:
-        """Return one row per finished work item, such as a request, message or session.
+        """Return one row per work item, such as a request, message or session.
+
+        These are the items that the metrics count. Those that finished during the run come first.
+        If the run was drained, the others follow, with no `sequence`: work that ended later, stuck
+        work (its `error` is ``stuck``), and work of unknown outcome (its `outcome` is null).
+        The last two have no `duration`, and their `time` is the end of the run.
 
         Analyses, sweeps and reports focus on the recording's *main* kind of work. This is the first
         kind in the following list that the recording contains, except that messages take precedence
         over requests that only publish them.
 
-        - ``requests``, ``sessions``: the same as the properties with these names.
+        - ``requests``, ``sessions``: the columns of the properties with these names.
         - ``model_calls``: language model calls, with their `model` and token counts.
         - ``messages``: queue messages, from publication to acknowledgement, with their
           `deliveries`. `wait` is the time from becoming available until a handler starts, summed
@@ -518,8 +524,8 @@ class Events:
 
         - ``journeys``: each request together with all the work that it caused, across queues,
           redeliveries and agent sessions. A SimPy model has none.
-          Journeys have a `client`, and the `response_time` of their first part. Unfinished
-          journeys have no row, and those that end in a dead letter count as failed. `failed_in`
+          Journeys have a `client`, and the `response_time` of their first part. Those that end
+          in a dead letter count as failed. `failed_in`
           names the client, queue, protocol or agent that decided the outcome, and `origin` is the
           `sequence` of the journey's first event.
         - ``processes``: SimPy processes from start to end, with `wait` and `served`. Pass the name
@@ -552,14 +558,22 @@ class Events:
         work, group = (main_work(self), None) if kind is None else stream_named(self, kind)
         if work is None:
             return self.requests
-        is_of_clients = work.kind == REQUESTS and not are_sessions(self._requests)
+        ended = self._ended_work(work)
+        later = followed_rows(work, ended.schema)
+        if len(later):
+            rows, overdue = pl.concat([ended, later]), None
+        elif group is None:
+            return dataframes.beside_overdue(dataframes.handed_out(ended), work.overdue_text)
+        else:
+            rows, overdue = ended, work.overdue_text_of(group)
         if group is not None:
-            rows = self.requests if is_of_clients else work.listed
-            own = dataframes.with_facts_of(self, rows.filter(work.groups_of(rows) == group))
-            return dataframes.beside_overdue(own, work.overdue_text_of(group))
-        if is_of_clients:
-            return self.requests
-        return dataframes.beside_overdue(dataframes.handed_out(work.listed), work.overdue_text)
+            rows = rows.filter(work.groups_of(rows) == group)
+        return dataframes.beside_overdue(dataframes.with_facts_of(self, rows), overdue)
+
+    def _ended_work(self, work: Work) -> pl.DataFrame:
+        """Return the rows of `work` that finished during the run, and so have events."""
+        is_of_clients = work.kind == REQUESTS and not are_sessions(self._requests)
+        return self.requests if is_of_clients else work.listed
 
     def lazy_calls(self) -> pl.LazyFrame:
         """Return `calls` as a lazy frame, for imports that are larger than memory.
@@ -897,7 +911,7 @@ class Events:
     @property
     def _unfollowed_suspects(self) -> tuple[Estimate, ...]:
         """The streams that needed a drain phase, and had none to the end of their work."""
-        return unfollowed_suspects(self)
+        return estimates_in(self)
 
     @property
     def _in_memory(self) -> Rows | None:

@@ -148,7 +148,9 @@ def copy_of(recording: AnyRun) -> AnyRun:
 def _of_a_part(facts: Facts, spine: pl.DataFrame) -> Facts:
     resources = tuple(each.without_spans() for each in facts.resources)
     failures = renumbered(facts.failures, spine["sequence"])
-    return msgspec.structs.replace(facts, resources=resources, objectives=(), failures=failures)
+    return msgspec.structs.replace(
+        facts, resources=resources, open_calls=None, objectives=(), failures=failures
+    )
 
 
 class _Excerpt:

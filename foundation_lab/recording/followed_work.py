@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import struct
-from typing import TYPE_CHECKING, Literal, TypeAlias
+from typing import TYPE_CHECKING, Literal, NamedTuple, TypeAlias
 
 import msgspec
 
@@ -14,6 +14,13 @@ StateName: TypeAlias = Literal[
     "LATE_OK", "LATE_FAILED", "STUCK", "OVERDUE", "DRAINING", "IN_FLIGHT"
 ]
 """The stored name of a `measures.items.State` of unfinished work."""
+
+
+class Failure(NamedTuple):
+    """The `outcome` and `error` of an item that failed. The error may be empty."""
+
+    outcome: str
+    error: str
 
 
 class FollowedWork(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -28,10 +35,17 @@ class FollowedWork(msgspec.Struct, frozen=True, omit_defaults=True):
         items: By state, the start and the final duration of each item, as `packed` pairs.
         buckets: Replaces `items` in aggregates, which must stay small: pairs of a number of items
             and their mean duration.
-        journeys: Like `items`, for those that went on to publish messages, including these.
+        journeys: Version 0.11.0 stored this instead of `sequels`: like `items`, for those that went
+            on to publish messages, including these.
         rest: The state of the items that are not listed.
         seconds: How long after the run those were still unfinished.
         standstill: The time from which none of this work ended any more, if it had stalled.
+        failures: The outcome, error and number of each run of equal failures among the `items`.
+        sequels: For the kind ``journeys``, the state and the end time of the parts that each gained
+            after the run, by its correlation id.
+        waits_for: What the oldest stuck item waits for, if that is known.
+        is_advancing: If there is work of unknown outcome, whether it was still advancing.
+        is_ordinary: Whether none of it was unusually old, in a backlog, stuck or unknown.
     """
 
     kind: str
@@ -42,6 +56,11 @@ class FollowedWork(msgspec.Struct, frozen=True, omit_defaults=True):
     rest: StateName = "IN_FLIGHT"
     seconds: float = 0.0
     standstill: float | None = None
+    failures: tuple[tuple[str, str, int], ...] = ()
+    sequels: dict[str, tuple[StateName, float]] = {}
+    waits_for: str = ""
+    is_advancing: bool | None = None
+    is_ordinary: bool = False
 
 
 class Estimate(msgspec.Struct, frozen=True):

@@ -69,6 +69,8 @@ class Snapshots:
         """Return the events as a recording."""
         from foundation_lab.recording.recording import Recording  # noqa: PLC0415  (polars is heavy)
 
+        if self._recorder.is_forgetting and self._recorder.first:
+            raise EventsNotKept("The events after the end of a run are not kept.")
         taken = self._recording
         if taken is None or self._is_outdated(taken, facts):
             Snapshots.new_events += self._recorder.rows - (0 if taken is None else len(taken))

@@ -41,6 +41,9 @@ FAULT_CHANGES_FORMAT: Final = 4
 FOLLOWED_FORMAT: Final = 5
 """The `format_version` of a run with `Facts.followed`, which older versions would ignore."""
 
+SEQUELS_FORMAT: Final = 6
+"""The `format_version` of a run with `FollowedWork.sequels`, which older versions would ignore."""
+
 INCOMPLETE: Final = "incomplete"
 """The status of a checkpoint: the process may have emitted later events, which were not saved."""
 
@@ -331,6 +334,8 @@ class Facts(msgspec.Struct, frozen=True):
         is_drained: Whether the simulation was continued for that.
         estimates: The streams that should have been followed, but could not be.
         busy_ids: The correlation ids of the background processes that had not ended.
+        open_calls: In a model without clients, the arrival times of the outermost open calls at
+            each service; ``None`` up to version 0.11.0.
         resources: The capacities of services, and the use of their slots that no event states.
         requesters: For each request to a SimPy resource, the number of the process on whose behalf
             it was made, or 0; packed as integers of four bytes.
@@ -379,6 +384,7 @@ class Facts(msgspec.Struct, frozen=True):
     whole_run: WholeRun | None = None
     entities: EntityFacts | None = None
     busy_ids: tuple[str, ...] = ()
+    open_calls: dict[str, tuple[float, ...]] | None = None
     is_of_application: bool = False
     cautions: tuple[Caution, ...] = ()
     objectives: tuple[Objective, ...] = ()
@@ -446,6 +452,7 @@ class Facts(msgspec.Struct, frozen=True):
             handovers=b"",
             entities=None,
             busy_ids=(),
+            open_calls=None,
             failures=None,
         )
 

@@ -164,8 +164,18 @@ def _facts_in_seconds(facts: Facts, unit: TimeUnit) -> Facts:
             for name, times in entities.won_by_timers.items()
         }
         entities = replace(entities, sleeps=sleeps, won_by_timers=wins)
+    followed = tuple(
+        replace(
+            each,
+            items={state: converted(pairs, 2, slice(2)) for state, pairs in each.items.items()},
+            seconds=to_seconds(each.seconds, unit),
+            standstill=None if each.standstill is None else to_seconds(each.standstill, unit),
+        )
+        for each in facts.followed
+    )
     return replace(
         facts,
+        followed=followed,
         time_unit=unit,
         since=to_seconds(facts.since, unit),
         until=to_seconds(facts.until, unit),

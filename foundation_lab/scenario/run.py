@@ -21,9 +21,10 @@ from foundation_lab.recording.objectives.stored import objectives_in, scenario_f
 from foundation_lab.recording.origin import made_by
 from foundation_lab.scenario.build import build
 from foundation_lab.scenario.model import Scenario
+from foundation_lab.scenario.services.server import background_servers
 from foundation_lab.scenario.what_if.changes import before_what_ifs, remembering, with_what_ifs
 from foundation_lab.simulation.completion import complete
-from foundation_lab.simulation.ending.drain import drained
+from foundation_lab.simulation.drain.conclusion import drained
 from foundation_lab.units.instants import after
 from foundation_lab.units.model_time import from_seconds
 
@@ -81,9 +82,10 @@ def run_scenario(
                     complete(sim, until, progress=progress, live=live, before_seal=alerts.finish)
             else:
                 complete(sim, until, progress=progress, live=live)
+            in_background = background_servers(scenario.services)
             if keep == "events":
-                return signed(drained(sim, sim.recording))
-            return drained(sim, sim.aggregates)
+                return signed(drained(sim, sim.recording, None, in_background))
+            return drained(sim, sim.aggregates, None, in_background)
     except SimulationFailed as error:
         if error.recording is not None:
             signed(error.recording)

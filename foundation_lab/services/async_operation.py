@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from foundation_lab.simulation.invocation import error_name, ignore_failure, invoke
+from foundation_lab.simulation.open_work import CALLS, OpenItem, stating
 from foundation_lab.telemetry import events
 
 if TYPE_CHECKING:
@@ -53,6 +54,7 @@ def start(sim: Simulation, operation: str, fn: Callable[[], Any]) -> Process:
     return process
 
 
+@stating(lambda own: OpenItem(CALLS, own["operation"], float(own["began"])))
 def _run(
     sim: Simulation, operation: str, operation_id: str, fn: Callable[[], Any]
 ) -> Generator[Any, Any, Any]:

@@ -14,6 +14,7 @@ from foundation_lab.services.service import Service
 from foundation_lab.simulation.invocation import error_name, invoke
 from foundation_lab.simulation.kernel.process import Process
 from foundation_lab.simulation.kernel.waiting import Wait
+from foundation_lab.simulation.open_work import stating_call
 from foundation_lab.telemetry import events
 from foundation_lab.units.instants import reached
 from foundation_lab.units.quantities import (
@@ -148,6 +149,7 @@ class Cache(Service):
     def clock(self, clock: NodeClock) -> None:
         self._clock = clock
 
+    @stating_call("began")
     def call(  # noqa: C901, PLR0912, PLR0915  (another generator would slow down each miss)
         self, fn: Callable[[], Any], *, key: Hashable = _NO_KEY
     ) -> Generator[Any, Any, Any]:

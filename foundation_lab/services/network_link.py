@@ -18,6 +18,7 @@ from foundation_lab.faults import (
 )
 from foundation_lab.services.service import CountingService
 from foundation_lab.simulation.invocation import invoke
+from foundation_lab.simulation.open_work import stating_call
 from foundation_lab.telemetry import events
 from foundation_lab.units.quantities import Duration, PositiveSeconds, Share, converts_arguments
 
@@ -96,6 +97,7 @@ class NetworkLink(CountingService):
         super().__init__(sim, name)
         self._delivers = sim.telemetry.emitting(events.network_link.Delivered)
 
+    @stating_call("_arrived")
     def call(self, fn: Callable[[], Any]) -> Generator[Any, Any, Any]:
         """Call `fn` at the far end of the link (``yield from``).
 
@@ -107,6 +109,7 @@ class NetworkLink(CountingService):
             ConnectionReset: A fault broke the connection.
             ServiceDown: The link is down. Calls already in progress continue.
         """
+        _arrived = self.sim._now
         with self.ending_with(events.network_link.Finished):
             self._emit(events.network_link.Started(self.name))
             self.require_up()

@@ -13,6 +13,7 @@ with telemetry, a recording, components and coroutines.
 - `mistakes`, `overrides`: explain common errors in a model, and warn about ignored overrides.
 - `completion`: runs a simulation to its end.
 - `ending`: then checks the run for defects in the model.
+- `drain`: continues it to see how its open work ends; `open_work` finds that in its processes.
 
 Public names are listed in `__init__.pyi` and loaded on first use, so importing one module of the
 engine does not import the others.

@@ -8,13 +8,16 @@ task or waits for the process.
 
 from __future__ import annotations
 
+import math
 from collections import Counter, deque
 from collections.abc import Mapping
-from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, TypeAlias
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol, TypeAlias
 
 from simpy.events import Condition
 
 from foundation_lab.simulation.kernel.process import Process
+
+_FEW_FAULTS: Final = 20
 
 
 class Held(NamedTuple):
@@ -67,6 +70,7 @@ class FaultLedger:
         self._left_out: str | None = None
         self._leaves_all_out = False
         self._admits_new = True
+        self._most_active = math.inf
         self._kept: Collection[tuple[str, int]] | None = None
         self._due: Counter[str] = Counter()
 
@@ -100,15 +104,19 @@ class FaultLedger:
         self._kept = occurrences
 
     def admit_no_new(self) -> None:
-        """Keep the faults that have not occurred yet from beginning; the others may recur."""
-        self._admits_new = False
+        """Keep the faults that have not occurred yet from beginning; the others may recur.
+
+        Those that never end do not pile up without limit, as each makes every step slower.
+        """
+        self._admits_new, self._most_active = False, 2 * len(self.active) + _FEW_FAULTS
 
     def may_begin(self, plan: str) -> bool:
         """Count an occurrence of a plan that is due, and return whether it begins."""
         self._due[plan] += 1
         if self._kept is not None and (plan, self._due[plan]) not in self._kept:
             return False
-        return not self.is_left_out(plan) and (self._admits_new or self._taken[plan])
+        may_recur = self._taken[plan] and len(self.active) < self._most_active
+        return not self.is_left_out(plan) and (self._admits_new or may_recur)
 
     def is_left_out(self, plan: str) -> bool:
         """Return whether a plan does not begin."""

@@ -19,6 +19,7 @@ from foundation_lab.simulation.mistakes import (
     warn_if_uncalled,
     warn_of_listed_calls,
 )
+from foundation_lab.simulation.open_work import OpenItem, stating
 from foundation_lab.telemetry import events
 from foundation_lab.telemetry.context import NO_CAUSE, Context
 from foundation_lab.units.instants import reached
@@ -98,6 +99,7 @@ def _check_returned_function(ledger: Ledger, result: object, started: float) -> 
         warn_if_uncalled(ledger.sim, subject, result, "lambda: db.request()")
 
 
+@stating(lambda own: OpenItem("requests", own["client"], float(own["started"])))
 def entered(ledger: Ledger, call: Callable[[], Any]) -> Generator[Any, Any, str]:
     """Make one request, as `request` does, and count its end in a ledger."""
     sim, client, finishes = ledger.sim, ledger.client, ledger.finishes

@@ -6,6 +6,7 @@ from unittest import mock
 import pytest
 
 from foundation_lab import lab
+from foundation_lab.simulation.drain import phases
 from tests.cli.running import command_line
 from tests.handed_over import forgetting_models, write_model
 
@@ -95,7 +96,9 @@ def test_aggregates_of_a_standstill_say_so(typed):
 
 
 @pytest.mark.parametrize("keep", ["aggregates", "events"])
-def test_a_backlog_that_outlasts_the_run_is_shown_with_bounds(typed, keep):
+def test_a_backlog_that_outlasts_the_run_is_shown_with_bounds(typed, keep, monkeypatch):
+    monkeypatch.setattr(phases, "_FEWEST_STEPS", 0)
+    monkeypatch.setattr(phases, "_ROUNDS_WITH_LOAD", (1,))
     slow = "--until 100 --set services.db.service_time=5 --set services.db.concurrency=1"
     words = " ".join(typed(f"run shop.yaml --keep {keep} {slow}").stdout.split())
     assert "at least" in words

@@ -8,6 +8,7 @@ from foundation_lab import lab
 from foundation_lab.experiments.metrics import Limit
 from foundation_lab.measures.open_figures import gap_between
 from foundation_lab.units.values import OpenFigure
+from tests.open_work.brief import brief_drain  # noqa: F401
 
 SHOP = """
 name: shop
@@ -19,7 +20,10 @@ workloads: {web: {arrivals: {kind: poisson, rate: 8}, call: [db]}}
 """
 SLOTS = "services.db.concurrency"
 HERE = {"workers": 0, "progress": False}
-pytestmark = pytest.mark.filterwarnings("ignore::foundation_lab.errors.DoubtfulResult")
+pytestmark = [
+    pytest.mark.filterwarnings("ignore::foundation_lab.errors.DoubtfulResult"),
+    pytest.mark.usefixtures("brief_drain"),
+]
 
 
 @pytest.fixture(scope="module")

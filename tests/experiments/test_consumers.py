@@ -39,7 +39,7 @@ def estimates(path, *metrics, **options):
 @pytest.mark.parametrize(("steps", "mailer"), [(IN_BACKGROUND, MAILER), ("[1, mailer]", QUEUE)])
 def test_jobs_are_timed_with_their_wait(system, steps, mailer, keep):
     names = ("mean", "mailer.mean", "mailer.max", "mailer.started", "mailer.in_flight")
-    assert estimates(system(steps, mailer), *names, keep=keep) == [1, 4, 6, 4, 1]
+    assert estimates(system(steps, mailer), *names, keep=keep) == [1, 5, 8, 4, 1]
 
 
 def test_the_replicas_of_a_consumer_count_together(system):
@@ -53,7 +53,7 @@ def test_failed_jobs_lower_the_success_of_the_consumer_only(system):
 
 
 def test_a_client_keeps_the_name_that_it_shares_with_a_consumer(system):
-    assert estimates(system(client="mailer"), "mailer.mean", "mailer.jobs.mean") == [1, 4]
+    assert estimates(system(client="mailer"), "mailer.mean", "mailer.jobs.mean") == [1, 5]
 
 
 def test_a_server_that_is_waited_for_is_not_a_consumer(system):
@@ -63,7 +63,7 @@ def test_a_server_that_is_waited_for_is_not_a_consumer(system):
 def test_consumers_are_in_the_default_summary_and_on_the_page(system):
     results = lab.sweep(system(), {"services.mailer.workers": [1, 4]}, seeds=1, workers=0)
     p99 = results.summary().filter(metric="mailer.p99")["estimate"].to_list()
-    assert p99 == pytest.approx([6, 2], rel=0.02)
+    assert p99 == pytest.approx([8, 2], rel=0.02)
     assert "from publishing" in results.view()._repr_html_()
     assert "`mailer` p99 latency fell" in results.headline
     assert not [name for name in results.frame.columns if name.startswith("mailer.")]
@@ -75,7 +75,7 @@ def test_the_summary_of_a_run_has_the_time_from_publishing(system):
 
 
 def test_consumer_has_the_rate_of_its_jobs_and_those_that_hang():
-    jobs = [(0, 0.1), (1, 0.1), (2, 1000)]
+    jobs = [(0, 0.1), (1, 0.1), (2, 1e9)]
     results = lab.sweep(
         lambda seed: stations.served("consumer", 1, jobs), seeds=1, until=100, workers=0
     )

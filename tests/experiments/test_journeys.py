@@ -93,9 +93,9 @@ def test_figures_equal_the_stopwatch_of_the_model(warm_up):
     results = sweep(mailer, journeys=True, warm_up=warm_up)
     pooled = []
     for row in results.frame.to_dicts():
-        mailer(row["seed"], stopwatch=(stopwatch := []))
-        durations = [duration for end, duration in stopwatch if end - duration >= (warm_up or 0)]
-        assert row["journeys.finished"] == sum(end >= (warm_up or 0) for end, _ in stopwatch)
+        mailer(row["seed"], stopwatch=(stopwatch := [])).run(until=80)
+        durations = [each for end, each in stopwatch if (warm_up or 0) <= end - each < 40]
+        assert row["journeys.finished"] == sum((warm_up or 0) <= end < 40 for end, _ in stopwatch)
         assert row["journeys.mean"] == pytest.approx(np.mean(durations))
         assert row["journeys.max"] == pytest.approx(max(durations))
         pooled += durations

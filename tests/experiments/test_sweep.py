@@ -44,9 +44,9 @@ def test_row_has_the_figures_of_the_single_run(tmp_path, keep):
         for seed in (7, 8)
     ]
     alone = lab.run(shop(tmp_path), variant="failing", overrides=[f"{SLOTS}=1"], seed=8)
-    finished, row = alone.frame("request.finished"), results.frame.row(5, named=True)
-    ok = finished.filter(outcome="ok")["duration"]
-    expected = [len(ok) / len(finished), len(ok) / 4, ok.mean()]
+    work, row = alone.work(), results.frame.row(5, named=True)
+    ok = work.filter(outcome="ok")
+    expected = [len(ok) / len(work), (ok["time"] <= 4).sum() / 4, ok["duration"].mean()]
     assert [row["success"], row["goodput"], row["mean"]] == pytest.approx(expected)
     for chosen in (5, -3, row, results.frame[5], {"variant": "failing", SLOTS: 1, "seed": 8}):
         assert results.recording(chosen).digest == alone.digest
@@ -65,7 +65,7 @@ def test_scenario_object_and_block_give_the_table_of_the_arguments(tmp_path):
 def test_percentile_is_that_of_all_requests_of_a_client(tmp_path):
     file = shop(tmp_path, "  app: {arrivals: {kind: poisson, rate: 15}, call: [db]}")
     results = sweep_here(file, seeds=4)
-    every = pl.concat(results.recording(row).frame("request.finished") for row in range(4))
+    every = pl.concat(results.recording(row).work() for row in range(4))
     for client, own in ((None, every), ("app", every.filter(client="app"))):
         exact = np.quantile(own["duration"], 0.9, method="inverted_cdf")
         assert results.percentile(0.9, client)["estimate"][0] == pytest.approx(exact, rel=0.016)

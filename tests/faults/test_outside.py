@@ -6,6 +6,7 @@ from typing import ClassVar
 
 import pytest
 import simpy
+from msgspec.structs import replace
 from scipy import stats
 
 import foundation_lab as fl
@@ -138,7 +139,9 @@ def test_saved_or_pickled_run_keeps_the_changes(model, tmp_path):
 
 def test_only_runs_with_changes_get_the_new_format(tmp_path):
     for name, options, version in ("plain", {}, 1), ("changed", {"faults": False}, 4):
-        lab.run(store(OUTAGE), **options).save(tmp_path / name)
+        run = lab.run(store(OUTAGE), **options)
+        run.facts = replace(run.facts, followed=())  # that has a later format still
+        run.save(tmp_path / name)
         manifest = json.loads((tmp_path / name / "manifest.json").read_text())
         assert manifest["format_version"] == version
 

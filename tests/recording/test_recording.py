@@ -194,7 +194,7 @@ def test_facts_include_name_seed_start_and_end() -> None:
     sim = Simulation(5, name="lunch", start=datetime(2026, 1, 7, 12, tzinfo=UTC))
     sim.run(until=60)
     assert sim.recording.facts == Facts(
-        "lunch", 5, "2026-01-07T12:00:00+00:00", 60.0, exact_parents=True, revision=4
+        "lunch", 5, "2026-01-07T12:00:00+00:00", 60.0, exact_parents=True, revision=4, open_calls={}
     )
 
 

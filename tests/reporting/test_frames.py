@@ -30,9 +30,9 @@ def begun(rows, period):
 def test_periods_have_each_stream_before_during_and_after_each_fault():
     run = food_delivery()
     streams = {
-        "orders": run.requests.filter(client="orders"),
-        "menus": run.requests.filter(client="menus"),
-        "contract_net": run.sessions,
+        "orders": run.work("orders"),
+        "menus": run.work("menus"),
+        "contract_net": run.work("sessions"),
         "dispatch_jobs": run.work("messages"),
     }
 

@@ -54,7 +54,8 @@ ALLOWED = {
     ),
     "simulation/asyncio_loop/clocks/kept_times.py: "
     "self._first - 1 <= (epoch + time) * unit <= self._latest + 1": "a second of slack",
-    "simulation/ending/watchdog.py: waited < _GRACE": "real time",
+    "simulation/drain/watchdog.py: waited >= _GRACE": "real time",
+    "simulation/drain/watchdog.py: spent - began > LONGEST_IN_INSTANTS * limit": "CPU time",
     "simulation/asyncio_loop/peers.py: waited < DELIVERY": "real time",
     "simulation/asyncio_loop/poller.py: waited < IN_TRANSIT": "real time",
     "simulation/asyncio_loop/poller.py: waited < last_grace": "real time",

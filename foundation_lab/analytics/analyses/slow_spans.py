@@ -17,7 +17,7 @@ from foundation_lab.analytics.usage.blocking import NEGLIGIBLE
 from foundation_lab.prose import code
 from foundation_lab.recording.work.custom_events import own_work_of
 from foundation_lab.recording.work.declared.span_tree import span_tree
-from foundation_lab.recording.work.kinds import work_of
+from foundation_lab.recording.work.kinds import work_named, work_of
 from foundation_lab.units.formatting import duration_text, joined
 from foundation_lab.units.values import Formatter
 
@@ -114,7 +114,7 @@ def _traced(
     run: Events, tree: SpanTree, periods: Iterator[tuple[str, float, float]]
 ) -> Iterator[Slowdown]:
     """Yield a slowdown for each slow period and each outermost span that it notably delayed."""
-    times_of = cache(lambda name: self_times(tree, run.work(name)))
+    times_of = cache(lambda name: self_times(tree, work_named(run, name).listed))
     # A single span around the whole program has no baseline, so its children take its place.
     repeated = {name for name in own_work_of(run) if run.counts.get(f"{name}.start", 0) > 1}
     tops = [name for name, callers in tree.callers.items() if repeated.isdisjoint(callers)]

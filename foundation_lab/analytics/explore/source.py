@@ -35,7 +35,7 @@ from foundation_lab.analytics.streams.unfinished import Unfinished, unfinished_i
 from foundation_lab.analytics.subjects import require_calls, unmixed
 from foundation_lab.analytics.usage.reading import period_of
 from foundation_lab.errors import UnknownName
-from foundation_lab.measures.items import Items, State
+from foundation_lab.measures.items import UNKNOWN, Items, State
 from foundation_lab.measures.study import Replicate
 from foundation_lab.prose import Note, code
 from foundation_lab.recording import dataframes
@@ -47,7 +47,7 @@ from foundation_lab.recording.excerpt import whole_run
 from foundation_lab.recording.overview import cautions_on_run, text_of_sample_rate
 from foundation_lab.recording.time_units import has_unknown_unit
 from foundation_lab.recording.traces.call_table import working_calls
-from foundation_lab.recording.work.estimates import estimates_in, remedy_for
+from foundation_lab.recording.work.estimates import advice_on
 from foundation_lab.recording.work.kinds import (
     OBSERVED,
     OF_SIMPY_MODELS,
@@ -314,7 +314,8 @@ def _of_run(run: Events, query: Query) -> Source:
     first, last = scope.period
     horizon = run.horizon[0], last
     found = [subject.between(horizon, first, math.inf) for subject in found]
-    on_open_work = omitted or filter(None, [remedy_for(estimates_in(run))])
+    shows_any = any(each.work.is_in(State.STUCK, *UNKNOWN).any() for each in found)
+    on_open_work = omitted or advice_on(run, shows_any=shows_any)
     cautions = (*on_open_work, *scope.cautions, *cautions_on_journeys(run, streams))
     scope = replace(
         scope,

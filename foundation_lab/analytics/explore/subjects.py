@@ -149,7 +149,10 @@ def _of_group(rows: pl.DataFrame, column: str, label: Label) -> Subject:
     values, outcomes = timings["duration"].to_numpy(), timings["outcome"]
     is_failed = (outcomes != "ok").fill_null(value=False).to_numpy()
     work = Items.finished(timings["start"].to_numpy(), values, is_failed)
-    work = work.with_state(outcomes.is_null().to_numpy(), State.IN_FLIGHT)
+    # `Recording.work` lists an item without an outcome only if that outcome is unknown.
+    is_of_a_run = {"sequence", "correlation_id"} <= set(rows.columns)
+    unknown = State.DRAINING if is_of_a_run and rows["sequence"].has_nulls() else State.IN_FLIGHT
+    work = work.with_state(outcomes.is_null().to_numpy(), unknown)
     work = replace(work, has_outcomes=label.has_outcomes, shows_unfinished=outcomes.has_nulls())
     # A value such as `wait` or `bytes` does not say when its work ended, which throughput needs.
     elapsed = (timings["time"] - timings["start"]).fill_null(0).to_numpy()

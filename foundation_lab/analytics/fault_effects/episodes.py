@@ -306,7 +306,7 @@ def _with_delay_of(journeys: Effect, effects: list[Effect], period: Period) -> l
 def _unless_unfinished(effect: Effect, period: Period) -> Effect:
     """Withhold a recovery while journeys from before it are still in flight at the end.
 
-    Background calls are not drained, so we cannot tell whether they are stuck or only slow.
+    Even if they end later, the run does not show a recovery.
     """
     if effect.recovery.time is None:
         return effect

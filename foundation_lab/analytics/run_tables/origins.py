@@ -35,7 +35,7 @@ def failures_by_origin(recording: Events) -> Table:
             notes.append(f"In addition, {overdue} never finished.")
         if work.timings["outcome"].eq_missing("ok").all():
             continue
-        ended = recording.work(work.kind.name)
+        ended = recording._ended_work(work)
         if work.kind == MESSAGES and not recording.facts.files:
             ended = with_roots_of_messages(recording, ended)
         elif "root_error" not in ended.columns:  # other work has no calls within it

@@ -42,7 +42,7 @@ class Unfinished(NamedTuple):
         total: The number of items that the metrics count, for scale.
         cut_off: The number of slow items that were cut off, and so are not counted.
         stuck: The number of items that never ended, and count as failed.
-        late: The number of items that ended in the drain phase.
+        late: The number of items that ended in the drain phase, unless they were all ordinary.
         is_growing: Whether the work is part of a growing backlog.
         runs: The number of runs over which the counts are summed.
         in_flight: The number of all items that were cut off, slow or not.
@@ -108,14 +108,15 @@ def unfinished_in(
             for since in {horizon[0], max(start, horizon[0])}
         )
     )
-    ages = in_flight.elapsed[in_flight.is_in(State.IN_FLIGHT)]
-    if not is_growing and len(latencies := selected.latencies):
-        ages = ages[ages > percentiles_of(latencies, [1 - _TAIL])[0]]
+    is_old = np.ones(len(in_flight), bool)
+    if not is_growing and len(latencies := selected[~selected.is_open].latencies):
+        is_old = in_flight.elapsed > percentiles_of(latencies, [1 - _TAIL])[0]
+    is_late = in_flight.is_in(State.LATE_OK, State.LATE_FAILED)
     counts = np.bincount(in_flight.state, minlength=len(State)).tolist()
     return found._replace(
-        cut_off=len(ages),
+        cut_off=int((is_old & in_flight.is_in(State.IN_FLIGHT)).sum()),
         stuck=counts[State.STUCK],
-        late=counts[State.LATE_OK] + counts[State.LATE_FAILED],
+        late=int(is_late.sum()) if found.fills_tail(int((is_old & is_late).sum())) else 0,
         is_growing=is_growing,
         in_flight=counts[State.IN_FLIGHT],
         unknown=counts[State.OVERDUE] + counts[State.DRAINING],

@@ -418,10 +418,10 @@ class _StreamCheck:
             f"{unknown:,} of {total:,} {self.stream.subject} had not ended and may be lost "
             f"({share_text(unknown / total)}){self._summed}"
         )
-        remedy = "use a longer run"
+        remedy = "use a longer run, or give that work a timeout"
         if estimates := [each for run, _ in self._runs for each in run.estimates]:
             nearest = max(estimates, key=lambda each: each.kind == self.stream.kind)
-            remedy = f"the run was not drained: {nearest.reason}"
+            remedy = f"they could not be followed: {nearest.reason}"
         remedy += f". Or, {self._remedy()}"
         gap = self._on_losses(Note(statement, remedy), is_miss=True)
         gap.is_undecided = True

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import Counter, defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from itertools import islice
 from operator import attrgetter
 from typing import Final
 
@@ -26,6 +27,8 @@ from foundation_lab.units.formatting import count_text, number_text, share_text
 
 _MOST_GRANTED: Final = 0.9
 """The granted share below which waits get a caution, as latencies do below this success rate."""
+
+_MOST_CAUSES: Final = 3
 
 _WAITERS: Final = {waiters.share: waiters for waiters in (REQUESTS, ITEMS)}
 
@@ -90,7 +93,8 @@ def on_doubtful_metrics(runs: Iterable[Outcome]) -> dict[str, Note]:
 
 def on_open_work(settings: Settings) -> Iterator[str]:
     """Yield a sentence on each client, consumer and kind of work that left much open."""
-    is_drained = not any(run.estimates for runs in settings.values() for run in runs)
+    every = [run for runs in settings.values() for run in runs]
+    has_remedy = any(run.estimates or run.on_open_work for run in every)
     for subject, by_setting in by_work(settings).items():
         has_overdue = any(run.stuck for runs in by_setting.values() for run in runs)
         shares = _shares(by_setting, _left_open, is_grave=lambda run: run.stuck > 0)
@@ -113,8 +117,10 @@ def on_open_work(settings: Settings) -> Iterator[str]:
             yield Note(
                 f"{listed(shares, settings)} of the {subject} {TOO_LONG}, so some metrics have "
                 "only bounds",
-                "use a longer run." if is_drained else "",  # else `on_estimates` has the remedy
+                "" if has_remedy else "use a longer run.",
             )
+    notes = dict.fromkeys(note for run in every for note in run.on_open_work)
+    yield from (Note(*note) for note in islice(notes, _MOST_CAUSES))
 
 
 def on_unserved_requests(settings: Settings) -> Iterator[str]:

@@ -39,7 +39,7 @@ from foundation_lab.recording.fault_names import fault_labels
 from foundation_lab.recording.overview import cautions_on_run
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.time_units import formatter_of
-from foundation_lab.recording.work.estimates import estimates_in, remedy_for
+from foundation_lab.recording.work.estimates import advice_on
 
 if TYPE_CHECKING:
     from foundation_lab.charts.drawing.chart import Chart
@@ -194,8 +194,8 @@ class Impact(Result):
         card = fault_card(self.recording, self.episodes, self._shown_rows, self._violations)
         reactions = reaction_lines(self.episodes, formatter_of(self.recording))
         of_run = [*cautions_on_run(self.recording.facts), *cautions_on_failures(self.recording)]
-        on_drain = remedy_for(estimates_in(self.recording))
-        cautions = list(filter(None, [self.caution, *of_run, on_drain, *card.cautions]))
+        on_drain = advice_on(self.recording)
+        cautions = list(filter(None, [self.caution, *of_run, *on_drain, *card.cautions]))
         findings, advisories = [*card.findings, *reactions], advisories_on(self.recording)
         return replace(card, findings=findings, cautions=cautions, advisories=advisories)
 

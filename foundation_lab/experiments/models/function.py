@@ -19,7 +19,7 @@ import msgspec
 
 from foundation_lab.errors import EventsNotKept, SimulationFailed, warn_without_failing
 from foundation_lab.experiments.arguments import literal, noted, redacted, scalar
-from foundation_lab.experiments.chance import sources_of_chance
+from foundation_lab.experiments.chance import continuing, sources_of_chance
 from foundation_lab.experiments.containment.permission import (
     Permission,
     Subject,
@@ -54,9 +54,10 @@ from foundation_lab.recording.time_units import (
 from foundation_lab.simulation.completion import complete
 from foundation_lab.simulation.concurrency.turns import turn, turn_of_a_model
 from foundation_lab.simulation.creation import limiting_rows
-from foundation_lab.simulation.ending.drain import Permit, drained
+from foundation_lab.simulation.drain.conclusion import Permit, drained
+from foundation_lab.simulation.drain.engines import PlainEngine
 from foundation_lab.simulation.ending.ending import as_defects
-from foundation_lab.simulation.ending.model_call import ModelCall, Purpose, calling
+from foundation_lab.simulation.ending.model_call import ModelCall, Purpose, calling, current_call
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.simulation.overrides import warn_of_ignored_overrides
 from foundation_lab.simulation.simpy_models.block import Recordings, recorded
@@ -78,11 +79,13 @@ if TYPE_CHECKING:
     from datetime import timedelta
 
     import polars as pl
+    import simpy
 
     from foundation_lab.experiments.forecasts.basis import Basis
     from foundation_lab.experiments.settings import Overrides, Setting
     from foundation_lab.recording.retention import Keep
     from foundation_lab.simulation.completion import Live
+    from foundation_lab.simulation.simpy_models.run import Run
 
 _T = TypeVar("_T")
 
@@ -451,10 +454,13 @@ class FunctionSource:
             with self._calling(purpose) as call:
                 result, obstacle = self._run(prepare, until, **watching)
                 result = _concluded(result, call)
+                # A context variable that the model sets later is part of its traces.
                 if (sim := call.last_run) is not None:
-                    # A context variable that the model sets later is part of its traces.
                     permit = partial(self._permit, sim, result)
                     result = copy_context().run(_drained, result, sim, permit)
+                elif (plain := call.last_plain_run) is not None and isinstance(result, Recording):
+                    permit = partial(self._permit, plain.env, result)
+                    result = copy_context().run(_drained_plain, result, plain, permit)
                 result = warmed_up(self._in_seconds(result), self.warm_up)
         finally:
             if self.definition is not None:
@@ -466,7 +472,7 @@ class FunctionSource:
         return result, obstacle
 
     @contextmanager
-    def _permit(self, sim: Simulation, result: object) -> Iterator[str | None]:
+    def _permit(self, sim: simpy.Environment, result: object) -> Iterator[str | None]:
         """Yield why a simulation may not run on, or else let the block leave no trace."""
         with turn():
             permission = permission_to_continue(self.subject, sim, result)
@@ -527,6 +533,7 @@ class FunctionSource:
             turn_of_a_model(),
             dates.at_a_fixed_time_of_day(self.function, *self.arguments.values()),
             seeded(self.effective_seed, self.function),
+            continuing([] if (call := current_call()) is None else call.random_states),
         ):
             yield
 
@@ -781,6 +788,24 @@ def _drained(result: Any, sim: Simulation, permit: Permit) -> Any:
     cautions = tuple(dict.fromkeys([*result.cautions, *facts.cautions]))
     has_findings = defects or cautions or result.rules
     return result._replace(defects=defects, cautions=cautions) if has_findings else result.result
+
+
+def _drained_plain(result: Recording, plain: Run, permit: Permit) -> Recording:
+    """Return the recording of a plain SimPy model with what becomes of its open spans."""
+    own = plain.in_own_unit
+    if own is None or (len(own), own.facts.name) != (len(result), result.facts.name):
+        return result
+    if (longer := drained(PlainEngine(plain), own, permit)) is own:
+        return result
+    found = with_time_unit(longer, result.facts.time_unit).facts
+    result = copy(result)  # the function may keep the original
+    result.facts = msgspec.structs.replace(
+        result.facts,
+        followed=found.followed,
+        is_drained=found.is_drained,
+        estimates=found.estimates,
+    )
+    return result
 
 
 def _kept_by(sim: Simulation) -> Recording | Aggregates:

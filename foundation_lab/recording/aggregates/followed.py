@@ -8,18 +8,19 @@ import numpy as np
 from msgspec.structs import replace
 
 from foundation_lab.measures.durations import Batch
-from foundation_lab.measures.items import State
+from foundation_lab.measures.items import ROUNDING, UNKNOWN, State
 from foundation_lab.recording.aggregates.sketch import places_of
 
 if TYPE_CHECKING:
     from foundation_lab.measures.items import Numbers
-    from foundation_lab.recording.followed_work import FollowedWork
+    from foundation_lab.recording.followed_work import FollowedWork, StateName
     from foundation_lab.recording.schema import Facts
 
 
 def condensed(facts: Facts) -> Facts:
     """Return the facts as aggregates keep them, in a size that does not grow with a backlog."""
-    return replace(facts, followed=tuple(map(_in_buckets, facts.followed)))
+    followed = (_in_buckets(each) for each in facts.followed if not each.sequels)
+    return replace(facts, followed=tuple(followed))
 
 
 def listed_in(followed: FollowedWork) -> dict[State, Batch]:
@@ -30,6 +31,24 @@ def listed_in(followed: FollowedWork) -> dict[State, Batch]:
         mean = float(np.average(durations, weights=counts))
         found[State[name]] = Batch(durations, counts.astype(int), mean)
     return found
+
+
+def unknown_in(followed: FollowedWork, in_flight: int) -> int:
+    """Return how many of a group's items have an unknown outcome."""
+    counts = {state: batch.size for state, batch in listed_in(followed).items()}
+    rest = in_flight - sum(counts.values()) if State[followed.rest] in UNKNOWN else 0
+    return rest + sum(counts.get(state, 0) for state in UNKNOWN)
+
+
+def started_from(time: float, followed: FollowedWork) -> FollowedWork:
+    """Return a result in which the items that started before a time are merely cut off."""
+    items: dict[StateName, bytes] = {"IN_FLIGHT": b""}
+    for state, pairs in followed.items.items():
+        rows = unpacked(pairs).T
+        is_early = rows[:, 0] < time - ROUNDING
+        items[state] = items.get(state, b"") + rows[~is_early].tobytes()
+        items["IN_FLIGHT"] += rows[is_early].tobytes()
+    return replace(followed, items=items)
 
 
 def unpacked(pairs: bytes) -> Numbers:
@@ -49,4 +68,4 @@ def _in_buckets(followed: FollowedWork) -> FollowedWork:
         _, firsts, counts = np.unique(places, return_index=True, return_counts=True)
         means = np.add.reduceat(durations, firsts) / counts
         buckets[name] = np.column_stack([counts, means]).astype("<f8").tobytes()
-    return replace(followed, items={}, journeys={}, buckets=buckets)
+    return replace(followed, items={}, journeys={}, failures=(), buckets=buckets)

@@ -117,10 +117,12 @@ def _declared(run: AnyRun, tables: list[pl.DataFrame], condition: pl.Expr) -> An
 
 def _in_doubt(followed: FollowedWork) -> FollowedWork:
     """Make the outcomes of the work that ended after the run unknown; its fields are lost."""
+    if followed.is_ordinary:  # as harmless as if it had not been followed
+        return replace(followed, items={}, failures=())
     items = dict(followed.items)
     late = items.pop("LATE_OK", b"") + items.pop("LATE_FAILED", b"")
     items["DRAINING"] = items.get("DRAINING", b"") + late
-    return replace(followed, items=items)
+    return replace(followed, items=items, failures=())
 
 
 def _verdicts(rows: pl.DataFrame, condition: pl.Expr) -> pl.Series:

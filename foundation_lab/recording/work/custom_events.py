@@ -116,7 +116,7 @@ def states_outcomes(recording: Events, work: OwnWork) -> bool:
         return True
     events = recording.frame(StoredName(work.end))
     is_declared = verdicts_on(recording.facts.failures, events["sequence"]).count() > 0
-    is_stated = bool(outcomes_by_word(_words(events, "outcome")))
+    is_stated = bool(outcomes_by_word(words_in(events, "outcome")))
     return is_declared or is_stated or events.schema.get("error") == pl.String
 
 
@@ -166,6 +166,14 @@ def own_ends(recording: Events, work: OwnWork) -> pl.DataFrame:
     return with_outcomes(pl.concat(frames, how="diagonal_relaxed"), recording.facts.failures)
 
 
+def meaning_of(word: str, others: Collection[str]) -> str:
+    """Return the outcome that a span's word stands for, given the words of the other spans."""
+    words = {*others, word}
+    meanings = outcomes_by_word(words)
+    has_meaning = word in OUTCOMES or are_outcomes(words) or of_word(word)
+    return meanings.get(word, "ok") if has_meaning else "ok"
+
+
 def own_rows(recording: Events, work: OwnWork) -> pl.DataFrame:
     """Return the finished work with the fields of its events, and the spans still in flight."""
     rows = _without_untimed(recording, work, own_ends(recording, work))
@@ -192,9 +200,9 @@ def _ended(recording: Events, event: str, *, is_span: bool = False) -> pl.DataFr
     error = pl.col("event.error").replace("", None) if has_errors else pl.lit(None, pl.String)
     outcome = pl.when(error.is_null()).then(pl.lit("ok")).otherwise(pl.lit("error"))
     used = ["event.error"] if has_errors else []
-    if meanings := outcomes_by_word(_words(events, "outcome")):
+    if meanings := outcomes_by_word(words_in(events, "outcome")):
         # A timeout without a duration does not show that ``hit`` and ``miss`` are errors.
-        is_conventional = are_outcomes(_words(events.drop_nulls("duration"), "outcome"))
+        is_conventional = are_outcomes(words_in(events.drop_nulls("duration"), "outcome"))
         meanings = {
             word: each for word, each in meanings.items() if is_conventional or of_word(word)
         }
@@ -213,7 +221,7 @@ def _ended(recording: Events, event: str, *, is_span: bool = False) -> pl.DataFr
         )
         error = pl.coalesce(error, pl.when(is_other).then(stated))
         used += ["event.outcome"] if is_conventional else []
-    if is_span and (successes := successes_among_errors(_words(events, "error"))):
+    if is_span and (successes := successes_among_errors(words_in(events, "error"))):
         is_success = error.is_in(successes) & (outcome == "error")
         outcome = pl.when(is_success).then(pl.lit("ok")).otherwise(outcome)
         error = pl.when(is_success).then(None).otherwise(error)
@@ -237,7 +245,7 @@ def _without_untimed(recording: Events, work: OwnWork, ends: pl.DataFrame) -> pl
         return ends.filter(is_timed)
     is_explicit = verdicts_on(recording.facts.failures, ends["sequence"]).is_not_null()
     events = recording.frame(StoredName(work.end))
-    if words := list(filter(of_word, outcomes_by_word(_words(events, "outcome")))):
+    if words := list(filter(of_word, outcomes_by_word(words_in(events, "outcome")))):
         stated = events.filter(pl.col("outcome").is_in(words))["sequence"]
         is_explicit |= ends["sequence"].is_in(stated.implode())
     return ends.filter(is_timed | has_failed | is_explicit)
@@ -263,6 +271,7 @@ def _renamed(events: pl.DataFrame) -> pl.DataFrame:
     )
 
 
-def _words(events: pl.DataFrame, field: str) -> list[str]:
+def words_in(events: pl.DataFrame, field: str) -> list[str]:
+    """Return the distinct values of a field, if it is text."""
     is_text = events.schema.get(field) == pl.String
     return events[field].drop_nulls().unique().to_list() if is_text else []

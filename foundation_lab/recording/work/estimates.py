@@ -1,42 +1,31 @@
-"""The streams whose unfinished work could not be followed, and the caution that says why."""
+"""Says why some open work is stuck or unknown, and what would decide it."""
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from msgspec.structs import replace
-
-from foundation_lab.measures.items import UNKNOWN
+from foundation_lab.prose import Note, of_stream
 from foundation_lab.recording.aggregates.aggregates import Aggregates
 from foundation_lab.recording.followed_work import Estimate
 from foundation_lab.recording.remembered import remembered
 from foundation_lab.recording.time_units import has_own_clock
 from foundation_lab.recording.work.final_states import has_stored_verdicts
-from foundation_lab.recording.work.kinds import MESSAGES, Work, kind_named
-from foundation_lab.recording.work.rows import delays
-from foundation_lab.recording.work.suspects import suspects_in
-from foundation_lab.telemetry.events import queue
-from foundation_lab.units.formatting import first_few, printable
+from foundation_lab.recording.work.from_aggregates import JOBS
+from foundation_lab.recording.work.kinds import kind_named
+from foundation_lab.recording.work.suspects import only_if_clear, suspects_in
+from foundation_lab.units.formatting import first_few, plural, printable
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
     from foundation_lab.recording.events import Events
+    from foundation_lab.recording.followed_work import FollowedWork
 
 NEEDS_FUNCTION: Final = "that needs the model function, as in `lab.run(model, until=...)`"
 """Why a simulation that the user holds is not drained."""
 
-_IS_DELAYED: Final = "queues with delays never are; to follow one, publish without `delay=`"
-
 
 def estimates_in(run: Events | Aggregates) -> tuple[Estimate, ...]:
-    """Return the streams of a run that were not followed, with the reason for each."""
-    if isinstance(run, Aggregates):
-        return unfollowed_suspects(run)
-    return remembered(run, estimates_in, lambda: (*unfollowed_suspects(run), *_delayed_queues(run)))
-
-
-def unfollowed_suspects(run: Events | Aggregates) -> tuple[Estimate, ...]:
     """Return `Facts.estimates`, even if the run was taken directly from the simulation."""
     if has_stored_verdicts(run.facts) or run.facts.files:
         return run.facts.estimates
@@ -65,16 +54,42 @@ def caution_on(estimates: Sequence[Estimate], in_runs: str = "") -> str:
         text = f"Some figures only have bounds{scope} ended with {work} in flight"
         is_all = unknown == sum(estimate.in_flight for estimate in estimates)
         text += "." if is_all else f", {unknown:,} of them overdue or in a backlog."
-    return printable(f"{text} The run was not drained: {reason}." if reason else text)
+    return printable(f"{text} That work could not be followed: {reason}." if reason else text)
 
 
-def remedy_for(estimates: Sequence[Estimate]) -> str:
-    """Return `caution_on` without its counts, for an analysis that has its own."""
-    if not estimates or estimates[0].reason is None:
-        return ""
-    text = f"The run was not drained: {estimates[0].reason}."
-    has_bounds = any(estimate.overdue for estimate in estimates)
-    return printable(text if has_bounds else f"Some figures may be too good. {text}")
+def advice_on(run: Events | Aggregates, *, shows_any: bool = True) -> list[Note]:
+    """Return the causes and remedies without their counts, for a result that has its own.
+
+    One that `shows_any` stuck or unknown work also gets those of the work that was followed.
+    """
+    estimates = estimates_in(run)
+    notes = [
+        _on_followed(each)
+        for each in run.facts.followed
+        if shows_any and not any(estimate.is_about(each.kind, each.group) for estimate in estimates)
+    ]
+    if estimates and estimates[0].reason is not None:
+        text = f"The open work could not be followed: {estimates[0].reason}."
+        has_bounds = any(estimate.overdue for estimate in estimates)
+        notes.append(
+            Note(printable(text if has_bounds else f"Some figures may be too good. {text}"))
+        )
+    return [note for note in notes if note]
+
+
+def _on_followed(followed: FollowedWork) -> Note:
+    kind = kind_named(followed.kind)
+    noun = "job" if followed.kind == JOBS.kind else kind.noun
+    subject = printable(of_stream(followed.group, noun) if followed.group else noun)
+    if followed.waits_for:
+        return Note(f"The oldest stuck {subject} waits for {printable(followed.waits_for)}.")
+    if followed.is_advancing is None:
+        return Note("")
+    state = "were still advancing" if followed.is_advancing else "made no progress under load"
+    return Note(
+        f"The {plural(subject)} of unknown outcome {state} when the drain phase ended",
+        "a longer run would decide them, or a declared limit such as a timeout.",
+    )
 
 
 def _guessed(run: Events | Aggregates) -> Iterator[Estimate]:
@@ -82,26 +97,8 @@ def _guessed(run: Events | Aggregates) -> Iterator[Estimate]:
     for suspect in suspects_in(run):
         if run.facts.is_simulated and not has_own_clock(run):
             yield suspect.estimate(reason)
-        elif suspect.guess.has_backlog:  # applications and plain SimPy models are never drained
-            yield suspect.estimate(None)
-        elif suspect.guess.overdue:
-            yield replace(suspect.estimate(None), overdue=suspect.guess.overdue)
-
-
-def _delayed_queues(run: Events) -> Iterator[Estimate]:
-    """Yield the queues that have unknown work, but are no suspects as some of it is not due."""
-    is_whole_simulation = run.facts.is_simulated and run.facts.whole_run is None
-    if not is_whole_simulation or queue.Published.event_name not in run.counts:
-        return
-    work = Work(MESSAGES, run)
-    if work.unfinished.is_empty():
-        return
-    rows = work.final_states
-    is_early = rows["start"] + delays(run, work.unfinished) > run.facts.until
-    for group in rows["group"].filter(is_early).unique(maintain_order=True):
-        states = rows.filter(group=group)["state"]
-        if unknown := int(states.is_in(UNKNOWN).sum()):
-            yield Estimate(MESSAGES.name, group, len(states), unknown, _IS_DELAYED)
+        elif (clear := only_if_clear(suspect)).is_suspect:  # an application or a plain SimPy model
+            yield clear.estimate(None)
 
 
 def _in_flight(estimate: Estimate) -> str:

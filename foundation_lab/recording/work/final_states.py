@@ -38,12 +38,8 @@ def overlaid(base: FinalStates, items: Mapping[StateName, bytes], starts: Number
     state, final = base.state.copy(), base.final.copy()
     unclaimed = np.arange(len(starts))
     for name, pairs in items.items():
-        listed_starts, durations = unpacked(pairs)
-        last_end = (listed_starts + durations).max(initial=0)
-        # These starts were computed from end times, and have the rounding errors of those.
-        slack = ROUNDING + 4 * np.spacing(last_end)
-        found, places = _matches(listed_starts, starts[unclaimed], slack)
-        state[unclaimed[places]], final[unclaimed[places]] = State[name], durations[found]
+        found, places = places_of(pairs, starts[unclaimed])
+        state[unclaimed[places]], final[unclaimed[places]] = State[name], unpacked(pairs)[1][found]
         unclaimed = np.delete(unclaimed, places)
     return FinalStates(state, final)
 
@@ -69,8 +65,11 @@ def has_stored_verdicts(facts: Facts) -> bool:
     return bool(facts.estimates or facts.is_drained or facts.followed)
 
 
-def _matches(wanted: Numbers, starts: Numbers, slack: float) -> tuple[Numbers, Numbers]:
-    """Return the indices of the `wanted` times that are among `starts`, and their places there."""
+def places_of(pairs: bytes, starts: Numbers) -> tuple[Numbers, Numbers]:
+    """Return the indices of the `packed` items that are among `starts`, and their places there."""
+    wanted, durations = unpacked(pairs)
+    # These starts were computed from end times, and have the rounding errors of those.
+    slack = ROUNDING + 4 * np.spacing((wanted + durations).max(initial=0))
     order = wanted.argsort(kind="stable")
     padded = np.append(starts, np.inf)
     firsts = starts.searchsorted(wanted[order] - slack)

@@ -1,257 +1,242 @@
-"""Watches one stream during the drain phase, and decides what became of its unfinished work.
+"""Collects the ends of one group's unfinished work after the run, and names the state of the rest.
 
-Take a run of 60 s in which 56 requests finish in 0.5 s each, and four are in flight at the end:
+Take a run of 60 s, after which the load goes on until 200 s:
 
-    start    in the drain phase      state
-    10 s     never ends              STUCK
-    20 s     fails at 70 s           LATE_FAILED
-    30 s     succeeds at 80 s        LATE_OK
-    59.8 s   succeeds at 60.3 s      LATE_OK
+    start    after the run                                 state
+    10 s     nothing is left that could wake it            STUCK
+    20 s     fails at 70 s                                 LATE_FAILED
+    30 s     succeeds at 80 s                              LATE_OK
+    40 s     sleeps until 900 s, and then succeeds         LATE_OK
+    50 s     is still queued at 200 s, and then succeeds   DRAINING, after at least 150 s
 
-An outcome that was observed is final. Only the work that has not ended after two more run lengths
-needs a decision. It is stuck, with three exceptions. A backlog may still be draining. A backend may
-still be serving all of it. And some models simply end with their run, such as one that follows a
-timetable, which merely cuts their work off.
+The last one may owe its success to the end of the load, so its outcome is unknown.
 
-Only totals are used, so a run gets the same result whether it keeps events or aggregates.
+One case cannot be observed. The passengers who missed the last ferry of a timetable that ends with
+the run wait for ever, just like lost work. `Follower._has_closed` tells them apart by their ages.
 """
 
 from __future__ import annotations
 
 import math
-from collections import defaultdict
+from collections import Counter, defaultdict
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 import numpy as np
 
-from foundation_lab.measures.backlog import SMALLEST_BACKLOG
-from foundation_lab.recording.followed_work import Estimate, FollowedWork, packed
-from foundation_lab.recording.work import overdue
-from foundation_lab.recording.work.from_aggregates import MESSAGES
-from foundation_lab.recording.work.sequels import Sequel, Sequels
-from foundation_lab.units.instants import reached
+from foundation_lab.measures.items import State
+from foundation_lab.recording.followed_work import Failure, FollowedWork, packed
+from foundation_lab.recording.work import final_states, overdue
+from foundation_lab.units.instants import passed, reached
 
 if TYPE_CHECKING:
+    from collections.abc import Iterable, Sequence
+
     from foundation_lab.recording.followed_work import StateName
-    from foundation_lab.recording.work.suspects import Suspect
-    from foundation_lab.telemetry.record import Record
+    from foundation_lab.recording.schema import Facts
+    from foundation_lab.recording.work.suspects import OpenGroup
 
-_TAIL: Final = 0.01
-"""The share of the work beyond p99, which is the least that the figures show."""
-
-_LATELY: Final = 0.1
-_FEWEST_LATELY: Final = 3
-"""If newer work is served too, a backlog must end this many items in that share of a run.
-
-Fewer may just be the last of a heavy tail, beside work that was lost.
-"""
+_LONGER_THAN_USUAL: Final = 1.1
+"""The last passengers may wait a little longer than any earlier one, who just missed a ferry."""
 
 
-class _End(NamedTuple):
+class End(NamedTuple):
+    """The end of an item. For one of unknown outcome, `duration` is the least that it takes."""
+
     start: float
     duration: float
-    is_ok: bool
-    correlation_id: str | None
+    state: StateName
+    failure: Failure | None = None
+
+
+class Finale(NamedTuple):
+    """How the simulation stood when following ended.
+
+    Attributes:
+        time: The time until which it had run with its load.
+        is_idle: Whether nothing was left that could wake the open work.
+        was_moving: Whether some of it was still under way at the end of the phase with load.
+        has_broken: Whether the model raised an exception or stopped itself.
+        at_risk_until: The last time at which an injected fault could block work for good.
+    """
+
+    time: float
+    is_idle: bool
+    was_moving: bool
+    has_broken: bool
+    at_risk_until: float
 
 
 class Follower:
-    """Tracks the work that a suspect stream had in flight at the end of the run.
+    """Follows the work that one group had in flight at the end of a run.
 
-    Args:
-        suspect: The stream.
-        horizon: The start and end of the run.
-        sequels: The messages that are published from then on.
+    Attributes:
+        ends: The ends of that work so far.
+        is_advancing: Whether it was still ending in the last round with load.
     """
 
-    def __init__(self, suspect: Suspect, horizon: tuple[float, float], sequels: Sequels) -> None:
-        self.suspect = suspect
-        self.in_service = 0  # the items still open in the end whose completion is scheduled
-        self._horizon = horizon
-        self._sequels = sequels
-        self._ends: list[_End] = []
-        self._is_overtaken = False  # work that started after the run has succeeded
+    def __init__(self, group: OpenGroup, facts: Facts) -> None:
+        self.group = group
+        self.ends: list[End] = []
+        self.is_advancing = False
+        self._facts = facts
+        self._slowest_newer: float | None = None  # of the successes that started after the run
         self._has_moved = False  # work has succeeded without waiting for a fault to clear
         self._was_held = False  # work has waited for that
 
     @property
     def still_open(self) -> int:
         """The number of items that were in flight at the end of the run and still are."""
-        return max(self.suspect.totals.open - len(self._ends), 0)
+        return max(self.group.totals.open - len(self.ends), 0)
 
-    @property
-    def is_done(self) -> bool:
-        """Whether all those items have ended, and so have the messages that they published."""
-        return not self.still_open and not self.has_pending_sequels
+    def follows(self, start: float) -> bool:
+        """Return whether an item of the group started during the run."""
+        return reached(start, now=self.group.totals.last_start)
 
-    @property
-    def has_pending_sequels(self) -> bool:
-        """Whether an item that has ended has published a message that has not."""
-        sequels = (self._sequels.of(end.correlation_id) for end in self._ends)
-        return any(each and each.is_pending for each in sequels)
+    def note(self, end: End, held_for: float = 0.0, doubt_since: float | None = None) -> None:
+        """Record the end of any item of the group.
 
-    def note_end(self, end: Record, held_for: float) -> None:
-        """Record the end of any item of the stream.
-
-        `held_for` is the age, at the end of the run, of the oldest fault that held up work and has
-        cleared since.
+        Args:
+            end: The end, as a success or a failure.
+            held_for: The age, at the end of the run, of the oldest fault that held up work and has
+                cleared since.
+            doubt_since: The time at which the load stopped, if the item may owe its end to that.
         """
-        trail = self.suspect.trail
-        duration, is_ok = float(end[trail.duration]), trail.is_success(end)
-        start = end.time - duration
+        is_ok = end.failure is None
         # A fault that started late in an item's life does not explain its age.
-        was_held = held_for > max((self._horizon[1] - start) / 2, 0)
+        was_held = held_for > max((self._facts.until - end.start) / 2, 0)
         self._has_moved |= is_ok and not was_held
-        if reached(start, now=self.suspect.totals.last_start):
-            self._ends.append(_End(start, duration, is_ok, end.correlation_id))
-            self._was_held |= was_held
-        else:
-            self._is_overtaken |= is_ok
+        if not self.follows(end.start):
+            if is_ok:
+                self._slowest_newer = max(self._slowest_newer or 0, end.duration)
+            return
+        self._was_held |= was_held
+        if doubt_since is not None:
+            end = End(end.start, doubt_since - end.start, "DRAINING")
+        self.ends.append(end)
 
-    def forget_failures_at(self, time: float) -> None:
-        """Reopen the items that failed when an exception aborted the drain phase.
+    def excuse_failures_at(self, time: float) -> None:
+        """Make the outcome unknown for the items that an exception of the model has just failed.
 
-        The exception fails the item that raised it. But the model need not be valid after its run,
-        as when it reads a table with one row for each hour, so that says nothing about the item.
+        The model need not be valid after its run, as when it reads a table with one row for each
+        hour, so that says nothing about them.
         """
-        self._ends = [
-            end
-            for end in self._ends
-            if end.is_ok or not reached(time, now=end.start + end.duration)
-        ]
+        for place in reversed(range(len(self.ends))):
+            start, duration, state, _ = self.ends[place]
+            if state != "DRAINING" and passed(start + duration, now=time):
+                break
+            if state == "LATE_FAILED":
+                self.ends[place] = End(start, duration, "DRAINING")
 
-    def is_draining(self, now: float) -> bool:
-        """Return whether some of the work is left, but is still being worked off."""
-        since, until = self._horizon
-        lately, fewest = until - since, 1
-        if self._is_overtaken:
-            lately, fewest = _LATELY * lately, _FEWEST_LATELY
-        recent = [end for end in self._ends[-fewest:] if end.start + end.duration > now - lately]
-        return self.still_open > 0 and len(recent) == fewest
-
-    def result(self, now: float, *, is_any_draining: bool) -> FollowedWork:
-        """Return what became of the work, given whether the backlog of any stream is draining."""
-        if self.was_false_alarm():
-            return FollowedWork(self.suspect.trail.kind, self.suspect.group)
-        # A small stream may get no turn at all behind the backlog of a large one.
-        may_be_queued = not self._is_overtaken and self.suspect.guess.standstill is None
-        if self.is_draining(now) or (is_any_draining and may_be_queued):
-            return self._with_rest("DRAINING", now)
-        served = self._served()
-        if self._is_lost(served):
-            is_only_slow = self.in_service == self.still_open > 0
-            return self._with_rest("DRAINING" if is_only_slow else "STUCK", now)
-        self._ends = served
-        return self._with_rest("IN_FLIGHT", now)
-
-    def was_false_alarm(self) -> bool:
-        """Return whether the work was as ordinary as that which any run cuts off.
-
-        It is then not counted either, so that the counts of a healthy run do not depend on whether
-        it happened to be followed.
-        """
-        totals, guess = self.suspect.totals, self.suspect.guess
-        if totals.quantile is None or self.still_open or guess.overdue:
-            return False
-        is_little = totals.open < max(SMALLEST_BACKLOG, _TAIL * totals.started)
-        durations = np.sort([end.duration for end in self._ends])[::-1]
-        return bool(
-            is_little
-            and all(end.is_ok for end in self._ends)
-            and np.count_nonzero(durations > totals.quantile(1 - _TAIL)) <= 1
-            and not overdue.count_unusually_old(durations, totals, self._horizon)
-        )
-
-    def result_of_bystander(self, now: float) -> FollowedWork:
-        """Return only what became of the journeys, so that the work itself stays merely cut off."""
-        trail = self.suspect.trail
-        ends = self._ends if trail is MESSAGES else self._publishers()
-        return FollowedWork(trail.kind, self.suspect.group, journeys=self._journeys(ends, now))
-
-    def partial_result(self, now: float) -> FollowedWork | None:
-        """Return the result of a drain phase that was aborted, if it has observed anything."""
-        if not self._ends:
-            return None
-        return self._with_rest("OVERDUE" if self.suspect.guess.overdue else "DRAINING", now)
-
-    def estimate(self, reason: str) -> Estimate:
-        """Return the note that the drain phase was aborted, for some `reason`."""
-        unknown = self.still_open
-        return Estimate(self.suspect.trail.kind, self.suspect.group, unknown, unknown, reason)
-
-    def _with_rest(self, rest: StateName, now: float) -> FollowedWork:
-        items: dict[StateName, bytes] = {
-            "LATE_OK": packed(end[:2] for end in self._ends if end.is_ok),
-            "LATE_FAILED": packed(end[:2] for end in self._ends if not end.is_ok),
-        }
-        is_lost = self.still_open > 0 and rest in {"STUCK", "OVERDUE"}
+    def result(self, finale: Finale, live_starts: Sequence[float], waits_for: str) -> FollowedWork:
+        """Return what became of the work, given the starts of the items that processes are in."""
+        group, ends = self.group, self.ends
+        rest: StateName = "DRAINING" if self.still_open else "IN_FLIGHT"
+        if self.still_open and finale.is_idle and not self.is_advancing:
+            rest = "DRAINING" if finale.has_broken else "STUCK"
+        if rest == "STUCK" or finale.is_idle or not self.still_open:
+            served = self._served()
+            has_closed = self._has_closed(served, live_starts, finale.at_risk_until)
+            if has_closed:
+                ends, rest = served, "IN_FLIGHT"
+            elif has_closed is None and rest == "STUCK":
+                rest = "DRAINING"
+        if finale.has_broken and not group.is_suspect:  # as if it had not been followed
+            ends, rest = [end for end in ends if end.state != "DRAINING"], "IN_FLIGHT"
+        has_unknown = rest == "DRAINING" or any(end.state == "DRAINING" for end in ends)
         return FollowedWork(
-            self.suspect.trail.kind,
-            self.suspect.group,
-            items,
-            journeys=self._journeys(self._publishers(), now),
+            group.kind,
+            group.name,
+            _by_state(ends),
             rest=rest,
-            seconds=0.0 if rest == "IN_FLIGHT" else now - self._horizon[1],
-            standstill=self._standstill(is_lost=is_lost),
+            seconds=0.0 if rest == "IN_FLIGHT" else finale.time - self._facts.until,
+            standstill=self._standstill(is_lost=rest == "STUCK"),
+            failures=tuple((*each, count) for each, count in sorted(_failures(ends).items())),
+            waits_for=waits_for if rest == "STUCK" else "",
+            is_advancing=(self.is_advancing or finale.was_moving) if has_unknown else None,
+            is_ordinary=rest == "IN_FLIGHT" and not (has_unknown or group.is_suspect),
         )
 
-    def _publishers(self) -> list[_End]:
-        return [end for end in self._ends if self._sequels.of(end.correlation_id)]
-
-    def _journeys(self, ends: list[_End], now: float) -> dict[StateName, bytes]:
-        found: defaultdict[StateName, list[tuple[float, float]]] = defaultdict(list)
-        for start, duration, is_ok, correlation_id in ends:
-            sequel = self._sequels.of(correlation_id) or Sequel()
-            state: StateName = "LATE_OK"
-            if sequel.has_failed or not is_ok:
-                state = "LATE_FAILED"
-            elif sequel.open:
-                state = "DRAINING"
-            last_end = now if sequel.is_pending else sequel.last_end
-            found[state].append((start, max(duration, last_end - start)))
-        return {state: packed(pairs) for state, pairs in found.items()}
-
-    def _served(self) -> list[_End]:
+    def _served(self) -> list[End]:
         """Return the ends, without those of work that gave up after nothing had served it for long.
 
-        Behind a long timeout, the passengers who missed the last ferry of a timetable fail too.
+        Behind a long timeout, the passengers who missed the last ferry fail too.
         """
-        since, until = self._horizon
-        early = [end for end in self._ends if end.start + end.duration <= 2 * until - since]
-        is_served_later = any(end.is_ok for end in self._ends[len(early) :])
-        return self._ends if is_served_later or self.suspect.guess.has_backlog else early
+        limit = 2 * self._facts.until - self._facts.since
+        later = [end for end in self.ends if end.start + end.duration > limit]
+        if self.group.guess.has_backlog or any(end.failure is None for end in later):
+            return self.ends
+        return [end for end in self.ends if end.start + end.duration <= limit]
 
-    def _is_lost(self, served: list[_End]) -> bool:
-        """Return whether there is evidence that the work which was not served was lost.
+    def _has_closed(
+        self, served: list[End], live_starts: Sequence[float], at_risk_until: float
+    ) -> bool | None:
+        """Return whether the model has ended with its run, and so merely cut off the other work.
 
-        There is if a fault could have blocked it, or if it was already among the slowest in the
-        run, and either looked stuck then or was overtaken afterwards.
+        That work is lost instead if a fault could have blocked it, if it had already waited longer
+        than any other, or if newer work has overtaken it although it was slow. The result is
+        ``None`` if aggregates leave that open.
         """
-        totals, guess, until = self.suspect.totals, self.suspect.guess, self._horizon[1]
-        unserved = totals.open - len(served)
-        if unserved <= 0:
+        totals, until = self.group.totals, self._facts.until
+        count = totals.open - len(served)
+        if count <= 0 or totals.quantile is None or self.group.guess.overdue > len(served):
             return False
-        # Aggregates keep no single ages, but subtraction recovers their mean. The example's four
-        # sum to 120.2 s, and the three that ended to 70.2 s, which leaves 50 s.
-        of_served = math.fsum(until - end.start for end in served)
-        mean_age = ((totals.total_age or 0) - of_served) / unserved
-        first_start = until - 2 * mean_age  # assuming evenly spaced arrivals
-        if reached(first_start, now=self.suspect.at_risk_until):
-            return True
-        if guess.overdue > len(served):
-            return True
-        is_suspicious = self._is_overtaken or guess.overdue > 0
-        return is_suspicious and overdue.is_among_slowest(mean_age, unserved, totals)
+        # Aggregates keep no single ages, but subtraction recovers their mean.
+        mean_age = (
+            (totals.total_age or 0) - math.fsum(until - end.start for end in served)
+        ) / count
+        if self._slowest_newer is not None and (
+            self._slowest_newer >= mean_age or overdue.is_among_slowest(mean_age, count, totals)
+        ):
+            return False
+        successes = (end.duration for end in served if end.state == "LATE_OK")
+        usual = _LONGER_THAN_USUAL * max([totals.quantile(1), *successes])
+        first = self._first_start(served, live_starts)
+        oldest = 2 * mean_age if first is None else until - first  # if the arrivals were even
+        if mean_age > usual or reached(until - oldest, now=at_risk_until):
+            return False
+        if oldest > usual:
+            return None if first is None else False
+        return True
+
+    def _first_start(self, served: list[End], live_starts: Sequence[float]) -> float | None:
+        """Return the start of the oldest item that was not served, if it is known."""
+        if self.group.starts is not None:
+            starts = np.sort(self.group.starts)
+            listed = FollowedWork("", "", _by_state(served))
+            states = final_states.of_rows(listed, starts, self._facts.until).state
+            return float(starts[states == State.IN_FLIGHT].min(initial=self._facts.until))
+        if len(live_starts) != self.still_open:
+            return None
+        gave_up = Counter(self.ends) - Counter(served)
+        return min([*live_starts, *(end.start for end in gave_up)])
 
     def _standstill(self, *, is_lost: bool) -> float | None:
-        """Return since when the stream had stalled at the end of the run, even if it recovered."""
-        totals, guess = self.suspect.totals, self.suspect.guess
+        """Return since when the group had stalled at the end of the run, even if it recovered."""
+        totals, guess = self.group.totals, self.group.guess
         since = guess.standstill
         if since is None:  # there may be too little traffic for the heuristic
-            since = overdue.silent_since(totals, self._horizon)
-        # A stream that has finished nothing yet may just have long jobs. And a queue whose
-        # consumers were scaled to zero has not stalled if they then start and do its work.
-        was_starting = self.suspect.is_cold and any(end.is_ok for end in self._ends)
-        if guess.overdue and totals.finished and not was_starting:
+            since = overdue.silent_since(totals, (self._facts.since, self._facts.until))
+        # A group that has finished nothing yet may just have long jobs.
+        if guess.overdue and totals.finished and not self._was_starting():
             return since
         is_blocked = is_lost or (self._was_held and guess.overdue + guess.doubtful > 0)
         return since if is_blocked and not self._has_moved else None
+
+    def _was_starting(self) -> bool:
+        """Return whether its resource was scaled to zero, and has then started to do the work."""
+        return any(end.failure is None for end in self.ends) and any(
+            reached(self.group.totals.last_end, now=each.at_zero_until)
+            for each in self._facts.resources
+            if each.name == self.group.name and each.at_zero_until is not None
+        )
+
+
+def _failures(ends: Iterable[End]) -> Counter[Failure]:
+    return Counter(end.failure for end in ends if end.failure is not None)
+
+
+def _by_state(ends: Iterable[End]) -> dict[StateName, bytes]:
+    found = defaultdict(list)
+    for end in sorted(ends, key=lambda end: end.failure or ()):
+        found[end.state].append(end[:2])
+    return {state: packed(pairs) for state, pairs in found.items()}

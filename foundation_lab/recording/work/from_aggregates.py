@@ -16,24 +16,27 @@ import numpy as np
 from foundation_lab.measures.durations import Batch
 from foundation_lab.measures.items import UNKNOWN, State
 from foundation_lab.measures.tally import Tally
-from foundation_lab.recording.aggregates.aggregates import merged
+from foundation_lab.recording.aggregates.aggregates import Aggregates, merged
 from foundation_lab.recording.aggregates.followed import listed_in
 from foundation_lab.recording.aggregates.moments import Moments
 from foundation_lab.recording.aggregates.sketch import Sample, Sketch
 from foundation_lab.recording.aggregates.summaries import Measured
 from foundation_lab.recording.aggregates.tally import OTHER
+from foundation_lab.recording.followed_work import Failure
 from foundation_lab.recording.sessions.labels import noun_for
 from foundation_lab.recording.time_units import has_own_clock
 from foundation_lab.recording.work import custom_events, final_states, kinds, overdue
+from foundation_lab.telemetry.context import OUTCOME_OF_EXCEPTION
 from foundation_lab.telemetry.event import catalogue
 from foundation_lab.telemetry.events import coordination, model, queue, request, server
+from foundation_lab.telemetry.pattern import StoredName
 from foundation_lab.units.model_time import SECONDS_IN
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Mapping, Sequence
 
-    from foundation_lab.recording.aggregates.aggregates import Aggregates
     from foundation_lab.recording.aggregates.summaries import ServiceSummary
+    from foundation_lab.recording.events import Events
     from foundation_lab.recording.followed_work import FollowedWork
     from foundation_lab.recording.schema import Facts
     from foundation_lab.telemetry.event import Event
@@ -66,14 +69,33 @@ class Trail(NamedTuple):
         """All events that end an item."""
         return self.successes + self.failures
 
-    def is_success(self, end: Record) -> bool:
-        """Return whether one of the `ends` is a success."""
+    def failure_in(self, end: Record, words: Sequence[str]) -> Failure | None:
+        """Return the outcome and error of one of the `ends`, unless it is a success.
+
+        `words` are the `outcome_words` of the run, which decide what a span's outcome means.
+        """
+        error = str(end.get("error") or end.get("reason") or "")
         if end.name in self.failures:
-            return False
-        error = end.get("error") if self.has_outcomes else None
-        if error and self.kind not in kinds.KINDS:
-            return bool(custom_events.successes_among_errors([str(error)]))
-        return not self.has_outcomes or end.get("outcome", "ok") == "ok"
+            cause = str(end.get("kind") or error)  # of a span, or of a message or a session
+            return Failure(_OUTCOMES.get(cause, "error"), error)
+        if not self.has_outcomes:
+            return None
+        outcome = str(end.get("outcome", "ok"))
+        if self.kind in {*kinds.KINDS, JOBS.kind}:
+            return None if outcome == "ok" else Failure(outcome, error)
+        if error := str(end.get("error") or ""):
+            return (
+                None if custom_events.successes_among_errors([error]) else Failure("error", error)
+            )
+        meaning = custom_events.meaning_of(outcome, words) if end.get("outcome") else "ok"
+        return None if meaning == "ok" else Failure(meaning, "" if meaning == outcome else outcome)
+
+
+_OUTCOMES: Final = OUTCOME_OF_EXCEPTION | {
+    "expired": "timeout",
+    "timeout": "timeout",
+    "cancelled": "cancelled",
+}
 
 
 def _names(*events: type[Event]) -> tuple[str, ...]:
@@ -101,6 +123,18 @@ SESSIONS: Final = Trail(
     _names(coordination.Completed, coordination.PeerCompleted),
     _names(coordination.Failed, coordination.PeerFailed),
 )
+JOBS: Final = Trail(
+    "jobs", _names(server.Called), _names(server.Finished), group="service_id", has_outcomes=True
+)
+"""The calls of a server that a scenario makes in the background."""
+
+AGENT_MESSAGES: Final = Trail(
+    kinds.AGENT_MESSAGES.name,
+    _names(coordination.MessageSent),
+    _names(coordination.MessageHandled),
+    _names(coordination.MessageDropped),
+)
+"""Their ends state no duration, so only runs with events have this kind of work."""
 
 
 class Unfinished(NamedTuple):
@@ -219,27 +253,52 @@ def trails_with_open_work(counts: Mapping[str, int]) -> list[Trail]:
     return [trail for trail in trails if count(trail.starts) > count(trail.ends)]
 
 
-def totals_of(run: Aggregates, trail: Trail) -> dict[str, overdue.Counted]:
-    """Return the totals for each group whose in-flight items can be judged."""
-    if trail.kind not in kinds.KINDS and not _labels(run.groups(trail.starts[0]), "span_id"):
+def trail_of(kind: str) -> Trail:
+    """Return the trail of a built-in kind of work, or else that of the span with this name."""
+    built_in = {each.kind: each for each in (REQUESTS, SESSIONS, MESSAGES, JOBS, AGENT_MESSAGES)}
+    return built_in.get(kind) or _trail_of_span(kind)
+
+
+def outcome_words(run: Aggregates | Events, trail: Trail) -> list[str]:
+    """Return the values of the field `outcome` with which the spans of a trail have ended."""
+    end = trail.successes[0]
+    if trail.kind in {*kinds.KINDS, JOBS.kind} or end not in run.counts:
+        return []
+    if isinstance(run, Aggregates):
+        return list(_labels(run.groups(end), "outcome"))
+    return custom_events.words_in(run.frame(StoredName(end)), "outcome")
+
+
+def totals_of(
+    run: Aggregates, trail: Trail, group_of: Callable[[str], str] = str
+) -> dict[str, overdue.Counted]:
+    """Return the totals of each group, given the group of each client, queue or server."""
+    is_span = trail.kind not in {*kinds.KINDS, JOBS.kind}
+    if is_span and not _labels(run.groups(trail.starts[0]), "span_id"):
         return {}
-    group_of: Callable[[str], str] = str if trail.group else lambda _: ""
-    totals = _totals(run, trail.starts, trail.ends, group_of, trail.duration)
-    if trail == MESSAGES:
-        unread = unread_queues(run)
-        for published in _groups(run, queue.Published):
-            first_due = published.first + published.measurements["delay"].moments.high
-            if published.service in unread or first_due > run.facts.until:
-                del totals[str(published.service)]  # its open messages may not be due yet
-    return totals
+    group_of = group_of if trail.group else lambda _: ""
+    begun, ended = (_by_group(run, events, group_of) for events in (trail.starts, trail.ends))
+    unread = unread_queues(run) if trail == MESSAGES else ()
+    return {
+        group: _counted(own, ended[group], trail.duration, run.facts.until)
+        for group, own in begun.items()
+        if group not in unread
+    }
 
 
-def open_work_of(run: Aggregates, trail: Trail) -> dict[str, overdue.OpenWork]:
-    """Return the verdict on each group's in-flight work."""
-    return {group: left.verdict for group, left in _left_by_group(run, trail).items()}
+def guesses_at(
+    run: Aggregates, trail: Trail, totals: Mapping[str, overdue.Counted]
+) -> dict[str, overdue.OpenWork]:
+    """Return the heuristic verdict on each group, unless its open messages may not be due yet."""
+    horizon, due = (run.facts.since, run.facts.until), dict(totals)
+    for published in _groups(run, queue.Published) if trail == MESSAGES else ():
+        if published.first + published.measurements["delay"].moments.high > run.facts.until:
+            due.pop(str(published.service), None)
+    waiting = overdue.requests_waiting(run.facts)
+    return {group: overdue.estimate(own, horizon, len(due), waiting) for group, own in due.items()}
 
 
-def unfollowed(
+def _unfollowed(
     verdict: overdue.OpenWork, count: int, lost: State = State.OVERDUE
 ) -> list[Unfinished]:
     """Return the states of `count` in-flight items, given only the heuristic's verdict on them."""
@@ -254,10 +313,12 @@ def unfollowed(
     ]
 
 
-def open_jobs(run: Aggregates, group_of: Callable[[str], str]) -> dict[str, overdue.OpenWork]:
-    """Return an estimate of the open jobs of each group of servers."""
-    starts, ends = _names(server.Called), _names(server.Finished)
-    return _estimates(run, _totals(run, starts, ends, group_of, "duration"))
+def open_jobs(run: Aggregates, name: str, group_of: Callable[[str], str]) -> CountedWork:
+    """Return only the jobs that a group of servers had not finished, with their late durations."""
+    left = _left_by_group(run, JOBS, group_of).get(name, _Left())
+    count = sum(each.durations.size for each in left.items)
+    durations = _late_durations(run.facts, JOBS.kind, name)
+    return CountedWork(kinds.MESSAGES, count, 0, 0, durations, left.verdict, {}, left.items)
 
 
 def successful_requests(run: Aggregates, client: str | None = None) -> list[Measured]:
@@ -299,16 +360,23 @@ class _Left(NamedTuple):
     items: Sequence[Unfinished] = ()
 
 
-def _left_by_group(run: Aggregates, trail: Trail) -> dict[str, _Left]:
-    found, totals = {}, totals_of(run, trail)
-    for group, guess in _estimates(run, totals).items():
+def _left_by_group(
+    run: Aggregates, trail: Trail, group_of: Callable[[str], str] = str
+) -> dict[str, _Left]:
+    found, every = {}, totals_of(run, trail, group_of)
+    guesses = guesses_at(run, trail, every)
+    for group, totals in every.items():
+        guess = guesses.get(group)
         if followed := _followed(run.facts, trail.kind, group):
-            found[group] = _left_after(followed, totals[group], guess.total_age, run.facts.until)
-        else:
+            age = 0.0 if guess is None else guess.total_age
+            found[group] = _left_after(followed, totals, age, run.facts.until)
+        elif guess is not None and trail == JOBS:  # older versions drained runs without these
+            found[group] = _Left(guess, _unfollowed(guess, totals.open))
+        elif guess is not None:
             lost = final_states.state_of_overdue(run.facts, trail.kind, group)
-            is_unknown = _is_unfollowed_suspect(run, trail, group, guess, totals[group])
+            is_unknown = _is_unfollowed_suspect(run, trail, group, guess, totals)
             held_up = guess._replace(has_backlog=guess.has_backlog or is_unknown)
-            found[group] = _Left(guess, unfollowed(held_up, totals[group].open, lost))
+            found[group] = _Left(guess, _unfollowed(held_up, totals.open, lost))
     return found
 
 
@@ -343,26 +411,6 @@ def _trail_of_span(name: str) -> Trail:
     return Trail(
         name, (f"{name}.start",), (f"{name}.stop",), (f"{name}.exception",), has_outcomes=True
     )
-
-
-def _totals(
-    run: Aggregates,
-    starts: Sequence[str],
-    ends: Sequence[str],
-    group_of: Callable[[str], str],
-    duration: str,
-) -> dict[str, overdue.Counted]:
-    begun, ended = (_by_group(run, events, group_of) for events in (starts, ends))
-    now = run.facts.until
-    return {group: _counted(own, ended[group], duration, now) for group, own in begun.items()}
-
-
-def _estimates(run: Aggregates, totals: dict[str, overdue.Counted]) -> dict[str, overdue.OpenWork]:
-    horizon = run.facts.since, run.facts.until
-    waiting = overdue.requests_waiting(run.facts)
-    return {
-        group: overdue.estimate(own, horizon, len(totals), waiting) for group, own in totals.items()
-    }
 
 
 def _with_open_work(work: CountedWork, run: Aggregates, trail: Trail) -> CountedWork:

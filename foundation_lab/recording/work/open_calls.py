@@ -1,7 +1,6 @@
 """The unfinished requests of a model without clients, whose processes call services directly.
 
-No event marks the start of such a request. But a backend or a server knows who was waiting or being
-served when the run ended, and stores that in its `ResourceFacts`.
+No event marks the start of such a request, so each service states its open calls when the run ends.
 """
 
 from __future__ import annotations
@@ -21,10 +20,12 @@ from foundation_lab.telemetry.resource_facts import GRANTED, HOLDING, SPAN_FIELD
 
 if TYPE_CHECKING:
     from foundation_lab.recording.events import Events
+    from foundation_lab.recording.schema import Facts
     from foundation_lab.telemetry.resource_facts import ResourceFacts
 
-_SERVING: Final = frozenset({"backend", "server"})
-"""The kinds of resource at which a call stays until it ends."""
+_RARELY: Final = 0.1
+"""A service with a smaller share of outermost calls is an inner one. Even that has a few, since a
+call has no parent until the one around it has ended."""
 
 
 @once_per_recording
@@ -33,8 +34,9 @@ def open_calls(recording: Events) -> pl.DataFrame:
     if (whole := whole_run(recording)) is not recording:
         since, until = recording.horizon
         return open_calls(whole).filter(pl.col("start").is_between(since, until, closed="left"))
-    resources = (each for each in recording.facts.resources if each.kind in _SERVING)
-    arrivals = {each.name: found for each in resources if (found := _arrivals(each))}
+    arrivals = recording.facts.open_calls
+    if arrivals is None:
+        arrivals = _from_slots(recording.facts)
     pairs = [(start, name) for name in _outermost(recording, arrivals) for start in arrivals[name]]
     schema = {name: CORE[name] for name in ("start", "service")}
     return conformed(
@@ -42,7 +44,13 @@ def open_calls(recording: Events) -> pl.DataFrame:
     )
 
 
-def _arrivals(resource: ResourceFacts) -> list[float]:
+def _from_slots(facts: Facts) -> dict[str, tuple[float, ...]]:
+    """Return the open calls of a run up to version 0.11.0, which stored only the use of slots."""
+    serving = (each for each in facts.resources if each.kind in {"backend", "server"})
+    return {each.name: found for each in serving if (found := _arrivals(each))}
+
+
+def _arrivals(resource: ResourceFacts) -> tuple[float, ...]:
     """Return when each request arrived that still waits for a slot or has one."""
     spans = np.frombuffer(resource.spans).reshape(-1, len(SPAN_FIELDS))
     phase, start, end, _ = spans.T
@@ -51,15 +59,17 @@ def _arrivals(resource: ResourceFacts) -> list[float]:
     for _, arrived, granted, _ in spans[(phase == GRANTED) & np.isin(end, holding_since)].tolist():
         waits_until[granted].append(arrived)
     served = [(waits_until[since] or [since]).pop() for since in holding_since.tolist()]
-    return [*served, *start[np.isinf(end) & (phase == WAITING)].tolist()]
+    return (*served, *start[np.isinf(end) & (phase == WAITING)].tolist())
 
 
-def _outermost(recording: Events, arrivals: dict[str, list[float]]) -> list[str]:
-    """Return the resources whose open calls each stand for a different request."""
+def _outermost(recording: Events, arrivals: dict[str, tuple[float, ...]]) -> list[str]:
+    """Return the services whose open calls each stand for a different request."""
     if not arrivals or queue.Delivered.event_name in recording.counts:
         return []  # the calls of consumers count as unfinished messages
-    nested = set(recording.calls.drop_nulls("parent")["service"].unique())
-    # Behind policies such as retries, every call is nested. One request may then have calls at
-    # several resources, so only the longest queue counts.
+    shares = recording.calls.group_by("service").agg(pl.col("parent").is_null().mean())
+    # Older runs have the calls of all levels, so there any nested call rules a service out.
+    least = 1 if recording.facts.open_calls is None else _RARELY
+    nested = set(shares.filter(pl.col("parent") < least)["service"])
+    # One request may have calls at several inner services, so only the longest queue counts.
     busiest = max(arrivals, key=lambda name: len(arrivals[name]))
     return [name for name in arrivals if name not in nested] or [busiest]

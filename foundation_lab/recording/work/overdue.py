@@ -17,9 +17,9 @@ An age of 8 s is normal, because it is less than twice the longest duration. The
 that 1 in 2,400 healthy requests exceeds 15 s, which could still happen to one of the dozens that
 started early enough. Only 1 in 23,000 exceeds 40 s, so that request is stuck.
 
-In a simulation, the heuristic only selects the groups that need a drain phase (see `is_suspect`).
-For work that is never drained, such as imported telemetry, it decides which items have an unknown
-outcome, and so give the figures bounds.
+In a simulation, open work is followed instead, and the heuristic only helps to decide when (see
+`suspects`). For work that cannot be followed, such as imported telemetry, it decides which items
+have an unknown outcome, and so give the figures bounds.
 
 Every verdict uses this module, mostly through `Work`. A work item (a *piece* in the code) is one
 request, message or session. It is in flight (*open*) until it ends. Items are judged in groups,
@@ -371,15 +371,6 @@ def together(groups: Iterable[OpenWork], last_end: float = -math.inf) -> OpenWor
         sum(group.doubtful for group in every),
         any(group.has_backlog for group in every),
     )
-
-
-def count_unusually_old(ages: Floats, work: Counted, horizon: tuple[float, float]) -> int:
-    """Return how many of the oldest items are unusually old, given ages in descending order."""
-    tail = _tail_of_aggregates(work)
-    if tail is None:
-        begin, now = horizon
-        return int((ages > _SHARE_OF_RUN * (now - begin)).sum())
-    return int(_unusually_old(ages, tail).max(initial=-1)) + 1
 
 
 def is_among_slowest(age: float, count: int, work: Counted) -> bool:

@@ -254,7 +254,7 @@ def _held_up(work: Work) -> Iterator[Problem]:
             yield Problem("too long", work.kind, group, too_long)
         durations = items.duration[items.is_in(State.LATE_OK)]
         if is_much_late and len(durations):
-            total = len(durations) + len(items.sorted_ends)
+            total = int((~items.is_in(State.IN_FLIGHT)).sum())
             yield Problem("late", work.kind, group, len(durations), total, durations.max())
 
 

@@ -23,10 +23,11 @@ from foundation_lab.analytics.usage.reading import bottleneck_of
 from foundation_lab.documents.card import Card
 from foundation_lab.experiments.impact.table import fault_card, reaction_lines
 from foundation_lab.experiments.impact.wording import noun_of
+from foundation_lab.measures.items import State
 from foundation_lab.prose import code, sentence
 from foundation_lab.recording.schema import COUNTEREXAMPLE
 from foundation_lab.recording.time_units import formatter_of
-from foundation_lab.recording.work.kinds import REQUESTS, main_work
+from foundation_lab.recording.work.kinds import REQUESTS, Work, main_work
 from foundation_lab.reporting.findings import changes, components
 from foundation_lab.reporting.findings.agents import ended_twice, unannounced
 from foundation_lab.reporting.findings.problems import (
@@ -119,8 +120,10 @@ def reasons(evidence: Evidence) -> list[Line]:
     lines += components.lost_messages(run)
     if evidence.examples:
         # Drained requests count towards the percentiles, but their calls are not recorded.
-        late = requests_in(run)[0].late
-        note = f" Excludes {count_text(late, 'slow request')} that finished after the run."
+        requests = items_of(Work(REQUESTS, run))
+        is_slower = requests.duration > requests.elapsed[~requests.is_open].max(initial=0)
+        late = int((requests.is_in(State.LATE_OK) & is_slower).sum())
+        note = f" Excludes {count_text(late, 'slower request')} that finished after the run."
         for heading, text in described(evidence.examples[0], "Slowest request", run.clock):
             lines.append((heading, text + note if late else text))
     if narrowest := waiting.among_services(run):

@@ -16,6 +16,7 @@ from foundation_lab.services.lease import evict
 from foundation_lab.services.service import Health
 from foundation_lab.simulation.invocation import error_name
 from foundation_lab.simulation.kernel.timer import Timer
+from foundation_lab.simulation.open_work import stating_call
 from foundation_lab.simulation.queues.slots import Slots, Waiter
 from foundation_lab.simulation.queues.usage_log import UsageLog
 from foundation_lab.telemetry import events
@@ -131,6 +132,7 @@ class EventLoop(Responder):
         super().__init__(sim, name, health_interval=health_interval)
         self._served = sim.telemetry.emitting(events.event_loop.Served)
 
+    @stating_call("arrived")
     def request(self, steps: Sequence[Step] | None = None) -> Generator[Any, Any, None]:
         """Serve one request (``yield from``).
 

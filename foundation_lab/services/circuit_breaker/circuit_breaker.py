@@ -31,6 +31,7 @@ from foundation_lab.services.service import CountingService, Health
 from foundation_lab.simulation.arguments import length
 from foundation_lab.simulation.component import Held
 from foundation_lab.simulation.invocation import error_name, invoke
+from foundation_lab.simulation.open_work import stating_call
 from foundation_lab.telemetry import events
 from foundation_lab.units.quantities import PositiveSeconds, Seconds, Whole, converts_arguments
 
@@ -177,6 +178,7 @@ class CircuitBreaker(CountingService):
         self._call_starts = sim.telemetry.emitting(events.circuit_breaker.CallStart)
         self._call_succeeds = sim.telemetry.emitting(events.circuit_breaker.CallSuccess)
 
+    @stating_call("started")
     def call(
         self, fn: Callable[[], Any], *, timeout: Seconds | None = None
     ) -> Generator[Any, Any, Any]:

@@ -14,6 +14,7 @@ from foundation_lab.services.concurrency.limits import VegasLimit
 from foundation_lab.services.policy import Classifier, classifier
 from foundation_lab.simulation.arguments import a_function, with_method
 from foundation_lab.simulation.invocation import invoke
+from foundation_lab.simulation.open_work import stating_call
 from foundation_lab.simulation.queues.slots import Slots
 from foundation_lab.simulation.queues.usage_log import UsageLog
 from foundation_lab.telemetry import events
@@ -102,6 +103,7 @@ class AdaptiveLimiter(CallLimiter):
         super().__init__(sim, name)
         self._permits = sim.telemetry.emitting(events.adaptive_limit.Permitted)
 
+    @stating_call("arrival", "began")
     def call(self, fn: Callable[[], Any]) -> Generator[Any, Any, Any]:
         """Wait for a slot and call `fn` (``yield from``).
 

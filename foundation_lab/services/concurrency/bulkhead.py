@@ -10,6 +10,7 @@ from foundation_lab.faults import CapacityLoss, Impairments
 from foundation_lab.services.service import Health, Service
 from foundation_lab.simulation.component import Held
 from foundation_lab.simulation.invocation import invoke
+from foundation_lab.simulation.open_work import stating_call
 from foundation_lab.simulation.queues.slots import Slots
 from foundation_lab.simulation.queues.usage_log import UsageLog
 from foundation_lab.telemetry import events
@@ -172,6 +173,7 @@ class Bulkhead(CallLimiter):
         self._permits = sim.telemetry.emitting(events.bulkhead.Permitted)
         self._finishes = sim.telemetry.emitting(events.bulkhead.Finished)
 
+    @stating_call("arrival", "began")
     def call(self, fn: Callable[[], Any]) -> Generator[Any, Any, Any]:
         """Wait for a slot and call `fn` (``yield from``).
 

@@ -19,6 +19,7 @@ from foundation_lab.simulation.invocation import error_name, ignore_failure, wai
 from foundation_lab.simulation.kernel.process import Process
 from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.simulation.kernel.withdrawal import withdraw
+from foundation_lab.simulation.open_work import CALLS, OpenItem, stating
 from foundation_lab.telemetry import events
 
 if TYPE_CHECKING:
@@ -87,6 +88,7 @@ class OpenCalls:
         finally:
             del self.open[process]
 
+    @stating(lambda own: OpenItem(CALLS, own["service"].name, float(own["began"])))
     def serve(  # noqa: C901, PLR0912  (not split: more generators would double the cost)
         self,
         process: Process,

@@ -19,6 +19,7 @@ from foundation_lab.simulation.invocation import error_name, waiting_for
 from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.simulation.kernel.waiting import Changes
 from foundation_lab.simulation.mistakes import warn_if_uncalled
+from foundation_lab.simulation.open_work import OpenItem, stating
 from foundation_lab.simulation.queues.slots import Slots
 from foundation_lab.simulation.queues.usage_log import Span
 from foundation_lab.telemetry import events
@@ -27,7 +28,7 @@ from foundation_lab.units.instants import passed
 from foundation_lab.units.quantities import Many, ManyOrZero, Seconds, converts_arguments
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Generator, Hashable
+    from collections.abc import Callable, Generator, Hashable, Mapping
 
     from foundation_lab.services.queue.message import Delivery, QueueMessage
     from foundation_lab.services.queue.queue import Queue
@@ -40,6 +41,13 @@ MAX_LIMITED_DELIVERIES: Final = 1000
 """Largest `max_deliveries` that is left to end such a loop by itself."""
 MIN_PAUSE: Final = 0.01
 MAX_PAUSE: Final = 1.0
+
+
+def _message_in_hand(variables: Mapping[str, Any]) -> OpenItem | None:
+    consumer = variables["self"]
+    if (delivery := consumer._held.get(variables["worker"])) is None:
+        return None
+    return OpenItem("messages", consumer.queue.name, delivery.message.published_at)
 
 
 class Consumer(Service):
@@ -341,6 +349,7 @@ class Consumer(Service):
             if delivery is not None and give_back:
                 delivery.give_back()
 
+    @stating(_message_in_hand)
     def _work(self) -> Generator[Any, Any, None]:  # noqa: C901, PLR0912  (more generators would be slow)
         sim, slots, workers = self.sim, self._handler_slots, self._workers
         worker, telemetry = sim.running_process("a consumer"), sim.telemetry

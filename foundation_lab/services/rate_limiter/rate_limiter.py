@@ -18,6 +18,7 @@ from foundation_lab.simulation.arguments import a_function, length
 from foundation_lab.simulation.invocation import invoke
 from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.simulation.kernel.waiting import trigger
+from foundation_lab.simulation.open_work import stating_call
 from foundation_lab.telemetry import events
 from foundation_lab.units.instants import exceeds
 from foundation_lab.units.quantities import Seconds, plain, positive
@@ -147,6 +148,7 @@ class RateLimiter(Service):
         """
         return self.up and not self._queues.get(key) and self.retry_after(key, amount) <= 0
 
+    @stating_call("_arrived")
     def acquire(
         self, key: str = "", amount: float = 1, *, timeout: Seconds | None = None
     ) -> Generator[Any, Any, None]:
@@ -170,6 +172,7 @@ class RateLimiter(Service):
             ValueError: `amount` is not above 0 or, for a limit without reservations, more than it
                 can ever grant at once.
         """
+        _arrived = self.sim._now
         with self.ending_with(events.rate_limiter.Finished):
             self._emit(events.rate_limiter.Started(self.name))
             yield from self._acquire(key, amount, timeout)
@@ -187,6 +190,7 @@ class RateLimiter(Service):
         self._emit(events.rate_limiter.Drained(self.name, key, left))
         return left
 
+    @stating_call("_arrived")
     def call(
         self, fn: Callable[[], Any], *, key: str = "", amount: float = 1, max_wait: float | None = 0
     ) -> Generator[Any, Any, Any]:
@@ -207,6 +211,7 @@ class RateLimiter(Service):
                 necessary wait in seconds.
             ServiceDown: The limiter is down.
         """
+        _arrived = self.sim._now
         with self.ending_with(events.rate_limiter.Finished):
             self._emit(events.rate_limiter.Started(self.name))
             if max_wait != 0:

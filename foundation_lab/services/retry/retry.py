@@ -17,6 +17,7 @@ from foundation_lab.services.service import CountingService
 from foundation_lab.simulation.arguments import with_method
 from foundation_lab.simulation.invocation import error_name, invoke
 from foundation_lab.simulation.kernel.timer import Deadline
+from foundation_lab.simulation.open_work import stating_call
 from foundation_lab.telemetry import events
 from foundation_lab.units.instants import reached
 from foundation_lab.units.quantities import PositiveSeconds, Whole, converts_arguments
@@ -154,6 +155,7 @@ class Retry(CountingService):
         self._attempt_starts = sim.telemetry.emitting(events.retry.AttemptStart)
         self._attempt_succeeds = sim.telemetry.emitting(events.retry.AttemptSuccess)
 
+    @stating_call("started")
     def call(self, fn: Callable[[], Any]) -> Generator[Any, Any, Any]:
         """Call `fn` until it succeeds or the policy gives up, with ``yield from``.
 
@@ -215,6 +217,7 @@ class Retry(CountingService):
                     delay = self._after(progress, attempt, sim.now - started, None)
                     if delay is None:
                         return result
+                del started  # no call is open between two attempts
                 yield delay
         finally:
             self.in_flight -= 1

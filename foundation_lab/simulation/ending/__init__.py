@@ -6,8 +6,6 @@ scenarios, model functions and the `sim` fixture.
 - `model_call`: concludes it for functions that run a simulation themselves.
 - `plausibility`: finds likely mistakes that are not defects, such as a fault after the end.
 - `foreign`: finds components of another simulation, such as that of an earlier notebook cell.
-- `drain`: continues a run that ended with suspect work or a failed task, to see how it turns out.
-- `watchdog`: ends that if the model spins at one instant.
 - `active_requests`: finds the requests that a process or task is still working on.
 - `finished_runs`: frees the memory of simulations that are no longer used.
 

@@ -68,7 +68,7 @@ class Ending:
         unsent: The callbacks that send the pending alerts of each open watch.
         defects: The defects that `conclude` has found.
         cpu_time_at_start: The CPU time of the process when the simulation was created.
-        is_drained: Whether the simulation has been drained; see `drain`.
+        is_drained: Whether the simulation has been drained; see `simulation.drain`.
         is_interrupted: Whether Ctrl-C ended its latest run.
         is_silent: Whether alert notifications are disabled for every run of this simulation.
         plausibility: The checks whose findings are cautions rather than defects.

@@ -16,6 +16,7 @@ if TYPE_CHECKING:
     from foundation_lab.recording.schema import Caution, Defect
     from foundation_lab.simulation.ending.unstarted_calls import CallWatch
     from foundation_lab.simulation.engine import Simulation
+    from foundation_lab.simulation.simpy_models.run import Run
 
 Purpose = Literal["run", "experiment", "reproduction", "repeat"]
 """Why a model runs, which decides what becomes of its alerts.
@@ -34,6 +35,8 @@ class ModelCall:
         purpose: Why it is called.
         calls: The watch for its unstarted calls.
         last_run: The simulation that ran last; the function may return only its recording.
+        last_plain_run: Likewise, the recorder of the plain SimPy environment that ran last.
+        random_states: The global random generators as the function left them.
         defects: What the endings of its simulations have found.
         dead_tasks: The tasks whose exceptions are among these defects.
     """
@@ -41,6 +44,8 @@ class ModelCall:
     purpose: Purpose
     calls: CallWatch
     last_run: Simulation | None = None
+    last_plain_run: Run | None = None
+    random_states: list[Any] = field(default_factory=list)
     defects: list[Defect] = field(default_factory=list)
     dead_tasks: list[Any] = field(default_factory=list)
 

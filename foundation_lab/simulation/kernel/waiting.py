@@ -40,6 +40,16 @@ class Wait(Event):
         self.description = description
 
 
+class FaultWait(Wait):
+    """A wait that an injected fault imposes, so that no other work can end it."""
+
+
+class Progress(Event):
+    """The end of work that advances by itself, although it has no timer, as on a shared core."""
+
+    __slots__ = ()
+
+
 def trigger(wait: Wait | None) -> None:
     """Trigger an event, if there is one and it has not been triggered."""
     if wait is not None and wait._value is PENDING:

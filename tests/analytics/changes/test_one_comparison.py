@@ -159,7 +159,7 @@ def test_a_change_before_an_interruption_is_found(interrupted):
 
 
 def test_a_backlog_that_is_still_draining_has_bounds():
-    overloaded = run(mean=0.5, slots=1)
+    overloaded = run(mean=20, slots=1)
     found = lab.compare(run(), overloaded)
     p99 = found.frame.filter(stream="web", metric="p99").row(0, named=True)
     assert (p99["after"], p99["after_at_most"]) == (None, None)
@@ -170,7 +170,7 @@ def test_a_backlog_that_is_still_draining_has_bounds():
 
 
 def test_bounds_that_overlap_show_no_change():
-    found = lab.compare(run(mean=0.6, slots=1), run(mean=1.2, slots=1))
+    found = lab.compare(run(mean=20, slots=1), run(mean=40, slots=1))
     marked = found.frame.filter("significant", stream="web")["metric"]
     assert {"error_rate", "p50", "mean", "p99"}.isdisjoint(marked)
     assert {"errors", "latency", "tail"}.isdisjoint(found.table["measure"])

@@ -57,7 +57,7 @@ def test_skipped_work_is_lost_work(baked):
     after = bakery_run(baked=baked)
     changes = lab.compare(bakery_run(), after)
     assert_loss_leads(changes, "trays")
-    durations = after.work("journeys")["duration"]
+    durations = after.work("journeys").drop_nulls("sequence")["duration"]
     assert changes._overview.skips[0].shares == pytest.approx((1, (durations > 0.1).mean()))
 
 

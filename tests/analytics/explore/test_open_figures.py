@@ -93,7 +93,7 @@ def test_lines_over_time_stop_where_outcomes_are_unknown(run):
 def test_sweep_has_bounds_instead_of_a_confidence_interval():
     def swamped(seed):
         sim = fl.Simulation(seed)
-        db = fl.Backend(sim, "db", service_time=fl.exponential(0.4), error_rate=0.1)
+        db = fl.Backend(sim, "db", service_time=fl.exponential(8), error_rate=0.1)
         fl.Workload(sim, "web", fl.poisson(10), db.request)
         return sim
 

@@ -21,6 +21,7 @@ from foundation_lab.analytics.objectives.verdicts import objectives
 from foundation_lab.analytics.run_tables.catalogue import table_named
 from foundation_lab.reporting import summarise
 from foundation_lab.reporting.summary import for_json
+from tests.open_work.brief import brief_drain  # noqa: F401
 
 
 def overloaded(seed=1):
@@ -32,7 +33,7 @@ def overloaded(seed=1):
 
 
 @pytest.fixture(scope="module")
-def run():
+def run(brief_drain):  # noqa: F811
     return lab.run(overloaded, until=60)
 
 

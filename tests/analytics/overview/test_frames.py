@@ -21,10 +21,10 @@ def test_totals_of_a_run_that_is_worked_out_by_hand():
         {
             "run": "kiosk",
             "stream": "web",
-            "count": 19,
+            "count": 20,
             "failed": 4,
             "in_flight": 1,
-            "error_rate": pytest.approx(4 / 19, abs=0.011),
+            "error_rate": 4 / 20,
             "throughput": pytest.approx(15 / 19.5),
             **dict.fromkeys(["p50", "p95", "p99"], pytest.approx(0.5)),
         }

@@ -11,7 +11,9 @@ def test_the_curve_of_an_overloaded_queue_stays_at_its_capacity():
     panels = lab.compare(*runs)._overview.panels
     (panel,) = (each for each in panels if each.metric == "throughput" and "step0" in each.text)
     assert panel.course["after"].min() > 5
-    assert panel.course["after"].mean() == pytest.approx(len(runs[1].work("messages")) / 120)
+    assert panel.course["after"].mean() == pytest.approx(
+        runs[1].work("messages")["sequence"].count() / 120
+    )
 
 
 def test_a_fault_table_counts_the_successes_that_ended_in_a_row():

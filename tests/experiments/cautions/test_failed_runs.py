@@ -74,7 +74,7 @@ def test_overdue_work_fails_and_work_that_the_end_cuts_off_does_not(model, plura
     sound, stuck, dead = results.summary("success")["estimate"]
     assert (sound, dead) == (1, 0)
     assert stuck == pytest.approx(0.2)
-    standstill, caution = results.cautions
+    standstill, caution, *_ = results.cautions
     assert standstill == f"The {plural} stalled at 1 s in 2 of 2 runs (hang=10)."
     assert caution.startswith(f"80 % (hang=8), 100 % (hang=10) of the {plural} never finished.")
 
@@ -203,7 +203,7 @@ def test_client_with_the_name_of_a_kind_keeps_its_metrics():
 
 def test_caution_lists_the_first_settings():
     results = sweep(requests, "aggregates", {"hang": [1, 2, 3, 4, 5, 6]})
-    assert "(hang=5), ... of the " in results.cautions[-1]
+    assert any("(hang=5), ... of the " in caution for caution in results.cautions)
 
 
 def users(seed, hang_from=FOREVER, *, has_others=False):

@@ -531,7 +531,7 @@ def test_backlog_of_unknown_outcome_gives_no_verdict():
         sim = Simulation(seed)
         registry = AgentRegistry(sim, network=Network(sim, latency=0.02))
         front = registry.register("front")
-        registry.register("reviewer", behaviour=lambda *_: sim.sleep(0.8))
+        registry.register("reviewer", behaviour=lambda *_: sim.sleep(35))
 
         def submit():
             front.send("reviewer", "claim")

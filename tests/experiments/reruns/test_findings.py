@@ -104,7 +104,7 @@ def test_slow_outliers_are_found_if_the_typical_latency_stays():
 
 
 def test_work_that_hangs_is_a_regression():
-    results = sweep_here(shop, {"work": [0.02, 1000]}, seeds=3, until=10)
+    results = sweep_here(shop, {"work": [0.02, 1e9]}, seeds=3, until=10)
     assert "unfinished" in lab.compare(results).table["measure"]
 
 

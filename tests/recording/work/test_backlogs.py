@@ -51,14 +51,14 @@ def test_young_work_in_a_long_queue_gives_bounds_without_a_drain():
     assert (row["count"], row["p99"]) == (140, None)
 
 
-def test_slow_work_that_waits_for_nothing_is_only_cut_off():
+def test_slow_work_that_waits_for_nothing_is_only_cut_off_unless_it_is_followed():
     def model():
         sim = Simulation()
         db = Backend(sim, "db", service_time=10.25, concurrency=100)
         Workload(sim, "web", timestamps(range(60)), db.request)
         return sim
 
-    assert figures(lab.run(model, until=60))["count"] == 50
+    assert [figures(lab.run(each, until=60))["count"] for each in (model(), model)] == [50, 60]
 
 
 def test_saturated_closed_loop_gives_bounds_without_a_drain():
@@ -87,14 +87,13 @@ def without_clients(seed=1, service_time=0.1, *, pauses=False, retries=False):
 
 @pytest.mark.parametrize("retries", [False, True])
 def test_backlog_of_calls_without_a_client_gives_bounds(retries):
-    overrides = {"service_time": 0.5, "retries": retries}
-    row = figures(lab.run(without_clients, until=59.9, overrides=overrides))
+    row = figures(lab.run(without_clients(service_time=0.5, retries=retries), until=59.9))
     assert (row["count"], row["in_flight"], row["p50"]) == (240, 121, None)
     assert row["p50_at_least"] <= np.median(0.5 + 0.25 * np.arange(240))
 
 
 def test_call_without_a_client_is_as_old_as_its_arrival():
-    run = lab.run(without_clients, until=59.9, overrides={"service_time": 0.5})
+    run = lab.run(without_clients(service_time=0.5), until=59.9)
     oldest = lab.percentiles(run, start=29.7, end=29.8).frame
     assert oldest["count"].to_list() == [1]
     assert oldest["p50_at_least"].item() == pytest.approx(59.9 - 29.75)
@@ -178,8 +177,9 @@ def test_messages_that_are_not_yet_due_count_in_the_bounds_of_a_backlog():
         Workload(sim, "web", arrivals, lambda: jobs.publish("job", delay=10))
         return sim
 
-    row = figures(lab.run(model, until=60))
+    row = figures(lab.run(model(), until=60))
     truth = lab.run(model, until=200).work("messages")["duration"].median()
+    assert figures(lab.run(model, until=60))["p50"] == truth
 
     assert row["count"] == 240
     assert row["p50_at_least"] <= truth <= (row["p50_at_most"] or np.inf)

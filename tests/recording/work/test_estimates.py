@@ -1,5 +1,6 @@
 """Work that could not be followed gives bounds, and a caution wherever they are shown."""
 
+import os
 import warnings
 
 import pytest
@@ -18,7 +19,8 @@ def shop(seed=1, *, exports=(50, 70), breaks=False, keep="events"):
     sim = Simulation(seed, keep=keep)
     Workload(sim, "web", timestamps(range(99)), lambda: sim.sleep(0.1))
     Workload(sim, "exports", timestamps(exports), lambda: sim.sleep(90))
-    sim.call_at(101, lambda: breaks and 1 / 0)
+    if breaks:  # it is not self-contained any more
+        sim.call_at(101, lambda: os.getpid() and None)
     return sim
 
 

@@ -82,7 +82,7 @@ def test_older_releases_refuse_only_a_run_that_was_followed(tmp_path):
         paths = folder / "manifest.json", Aggregates.of(run).save(file)
         return [json.loads(path.read_bytes())["format_version"] for path in paths]
 
-    assert (formats(1), formats(8)) == ([1, 3], [5, 4])
+    assert (formats(1), formats(8)) == ([1, 3], [6, 4])
 
 
 def test_aggregates_stay_small_with_a_large_backlog():
@@ -122,9 +122,9 @@ def test_a_heavy_tail_hides_no_loss_from_the_bounds():
 
 @pytest.mark.parametrize(
     ("last_duration", "last_fails", "expected"),
-    [(3, False, "IN_FLIGHT"), (3, True, "LATE_FAILED"), (4, False, "LATE_OK")],
+    [(3, False, "LATE_OK"), (3, True, "LATE_FAILED"), (4, False, "LATE_OK")],
 )
-def test_followed_work_stays_uncounted_only_if_it_was_ordinary(last_duration, last_fails, expected):
+def test_followed_work_counts_even_if_it_was_ordinary(last_duration, last_fails, expected):
     def model(seed):
         def call():
             is_last = sim.now >= END - 2
@@ -180,23 +180,23 @@ def test_work_that_waits_for_the_next_batch_is_no_backlog():
         fl.Workload(sim, "web", fl.poisson(5), lambda: sim.at((sim.now // 10 + 1) * 10))
         return sim
 
-    assert not lab.run(batches, until=99.9).facts.is_drained
+    assert not lab.run(batches(0), until=99.9).facts.estimates
 
 
 def test_a_small_stream_behind_a_draining_backlog_is_not_stuck():
     def crowded(seed):
         sim = fl.Simulation(seed)
-        db = fl.Backend(sim, "db", service_time=0.5)
+        db = fl.Backend(sim, "db", service_time=10)
         fl.Workload(sim, "web", fl.poisson(12), db.request)
-        fl.Workload(sim, "admin", fl.timestamps([0.1, 30, 35]), db.request)
+        fl.Workload(sim, "admin", fl.timestamps([0, 30, 35]), db.request)
         return sim
 
     clients = {client.name: client for client in summarise(lab.run(crowded, until=END)).clients}
     assert (clients["admin"].stuck, clients["admin"].unknown, clients["web"].stuck) == (0, 2, 0)
 
 
-@pytest.mark.parametrize(("stragglers", "state"), [(2, "STUCK"), (3, "DRAINING")])
-def test_overtaken_work_is_draining_only_if_several_items_ended_lately(stragglers, state):
+@pytest.mark.parametrize("stragglers", [2, 3])
+def test_lost_work_is_stuck_whatever_else_ends_late(stragglers):
     def leaky(seed):
         def call():
             if 10 <= sim.now < 10 + stragglers:
@@ -208,7 +208,7 @@ def test_overtaken_work_is_draining_only_if_several_items_ended_lately(straggler
         return sim
 
     found = states_of(lab.run(leaky, until=END))
-    assert found.head(stragglers + 1).to_list() == ["LATE_OK"] * stragglers + [state]
+    assert found.head(stragglers + 1).to_list() == ["LATE_OK"] * stragglers + ["STUCK"]
 
 
 def test_outcomes_before_the_model_breaks_are_kept():

@@ -3,7 +3,7 @@
 import pytest
 
 import foundation_lab as fl
-from foundation_lab.recording.work.from_aggregates import MESSAGES, REQUESTS, open_work_of
+from foundation_lab.recording.work.from_aggregates import counted_messages, counted_requests
 from foundation_lab.recording.work.overdue import Counted, estimate
 
 
@@ -14,7 +14,7 @@ def test_the_age_of_a_request_that_was_overtaken_is_exact(until):
         sim, "web", fl.timestamps([0, 0.25, 0.5]), lambda: sim.sleep(0.125 if sim.now else 99)
     )
     sim.run(until=until)
-    found = open_work_of(sim.aggregates, REQUESTS)
+    found = {name: own.open_work for name, own in counted_requests(sim.aggregates).items()}
     assert found["web"].total_age == pytest.approx(until)
 
 
@@ -24,7 +24,7 @@ def test_the_time_that_handled_messages_waited_is_no_part_of_the_age_of_open_one
     fl.Consumer(sim, "worker", queue, lambda _: sim.sleep(2))
     fl.Workload(sim, "web", fl.timestamps([0, 0, 1]), lambda: queue.publish("job"))
     sim.run(until=5)
-    assert open_work_of(sim.aggregates, MESSAGES)["jobs"].total_age == pytest.approx(5 - 1)
+    assert counted_messages(sim.aggregates, "jobs").open_work.total_age == pytest.approx(5 - 1)
 
 
 @pytest.mark.parametrize(("mean_age", "standstill"), [(49, None), (51, 800)])

@@ -79,8 +79,8 @@ def test_columns_give_the_pieces_and_the_guesses_that_frames_give(seed):
     work = kinds.Work(kinds.kind_named(trail.kind), run)
     assert by_group(item_times.pieces_of(run, trail)) == by_group(item_times.pieces_in(work)) != []
     for suspect in suspects.suspects_in(run):
-        if suspect.trail == trail:
-            assert suspect.guess == work.open_work[suspect.group]
+        if suspect.kind == trail.kind:
+            assert suspect.guess == work.open_work[suspect.name]
 
 
 @pytest.mark.parametrize("network", NETWORKS)
@@ -150,4 +150,4 @@ def test_suspects_are_found_without_any_frame(monkeypatch):
     sim = hanging_clients()
     sim.run(until=9)
     monkeypatch.setattr(Recording, "frame", None)
-    assert [suspect.group for suspect in suspects.suspects_in(sim.recording)] == ["orders"]
+    assert [suspect.name for suspect in suspects.suspects_in(sim.recording)] == ["orders"]

@@ -15,7 +15,7 @@ from foundation_lab import (
 )
 from foundation_lab.recording.aggregates.aggregates import Aggregates
 from foundation_lab.recording.recording import Recording
-from foundation_lab.recording.work.from_aggregates import MESSAGES, open_work_of
+from foundation_lab.recording.work.from_aggregates import counted_messages
 from foundation_lab.recording.work.kinds import main_work, work_named
 from foundation_lab.recording.work.overdue import (
     Counted,
@@ -467,7 +467,7 @@ def test_aggregates_do_not_call_a_message_overdue_before_its_time(delay, overdue
     sim = Simulation(1, keep="aggregates")
     Queue(sim, "jobs").offer("later", delay=delay)
     sim.run(until=100)
-    assert together(open_work_of(sim.aggregates, MESSAGES).values()).overdue == overdue
+    assert counted_messages(sim.aggregates).open_work.overdue == overdue
 
 
 @pytest.mark.parametrize(("waiting", "since"), [(1, None), (5, 40)])

@@ -157,7 +157,7 @@ def packing(seed=1):
             if seconds == 0.5:
                 raise BackendError
 
-    sizes = iter([0.25, 0.5, 0.5, 99, *[0.5] * 17])
+    sizes = iter([0.25, 0.5, 0.5, 1e9, *[0.5] * 17])
     fl.Workload(sim, "web", fl.timestamps(range(21)), lambda: pack(next(sizes)))
     return sim
 
@@ -197,7 +197,7 @@ def test_the_reactions_to_several_episodes_have_their_times():
     assert "retrying()" in run._repr_html_()
 
 
-@pytest.mark.parametrize(("duration", "is_stuck"), [(0.5, False), (999, True)])
+@pytest.mark.parametrize(("duration", "is_stuck"), [(0.5, False), (999, False), (1e9, True)])
 def test_a_single_stuck_request_counts_as_failed(duration, is_stuck):
     def model(seed=1):
         sim = fl.Simulation(seed)

@@ -63,9 +63,10 @@ def test_ten_requests_that_outlast_the_run_are_a_problem(count, duration, sympto
         sim = Simulation(seed)
 
         def request():
-            if duration is None and 7 <= sim.now < 10:  # a backlog that still moves in the end
-                yield sim.at(179)
-            yield sim.timeout((duration or 1000) if 10 <= sim.now < 10 + count else 0.25)
+            is_slow = 10 <= sim.now < 10 + count
+            while is_slow and duration is None:
+                yield 5
+            yield duration if is_slow else 0.25
 
         Workload(sim, "web", constant_rate(1), request)
         return sim

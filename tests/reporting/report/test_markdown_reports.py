@@ -29,7 +29,7 @@ def test_a_run_has_its_verdicts_finding_and_tables(report):
     assert (page.h1.text, page.h1.code.text, page.pre.text) == ("<b> @ops", "@ops", "make\n")
     rows = table_rows(page)
     assert rows[0][1:3] == ["400 ms", "missed"]
-    assert ["web", "196", "11"] in [row[:3] for row in rows]
+    assert ["web", "198", "11"] in [row[:3] for row in rows]
     assert ["till", "backend", "50"] in [row[:3] for row in rows]
     bold = {each.text for each in page.select("strong")}
     assert {"two", plain(lab.impact(run(0.4)).headline)} <= bold

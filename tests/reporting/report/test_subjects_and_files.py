@@ -70,7 +70,7 @@ def commands(monkeypatch):
 
 def test_sweep_of_one_number_opens_with_its_trend(sweep, tmp_path):
     text, page = verdict(sweep, tmp_path, sections="## Advice\nBuy.", title="Disks")
-    assert text.startswith("Mean latency rose from 19.6 ms at mean=0.02 to 482 ms at mean=0.5")
+    assert text.startswith("Mean latency rose from 19.6 ms at mean=0.02 to 490 ms at mean=0.5")
     assert [each["id"] for each in page.select("section")][:3] == ["answer", "own-1", "plot"]
     assert page.h1.text == "Disks"
     assert text == sweep.view().headline.replace("`", "")

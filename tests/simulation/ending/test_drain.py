@@ -56,8 +56,7 @@ LOSS = fl.LostResponse(probability=0.3)
 BROKEN = {
     "lost responses": {"faults": [(LOSS, 20, 20)]},
     "losses after a longer pause": {"faults": [(fl.Pause(), 10, 40), (LOSS, 70, 15)]},
-    "a pause of several runs": {"faults": [(fl.Pause(), 70, 500)]},
-    "starvation": {"backend": {"concurrency": 1, "service_time": 0.7, "discipline": fl.Lifo()}},
+    "a pause without an end": {"faults": [(fl.Pause(), 70, 1e9)]},
 }
 
 
@@ -87,13 +86,19 @@ def test_stream_that_a_fault_held_from_its_start_has_stalled(keep):
     assert (total.error_rate, total.standstill) == (0, pytest.approx(0, abs=2))
 
 
+BACKLOGS = {
+    "a long slowdown": {"faults": [(fl.SlowDown(factor=20_000), 70, 1e6)]},
+    "starvation": {"backend": {"concurrency": 1, "service_time": 0.7, "discipline": fl.Lifo()}},
+}
+
+
 @KEEP
-@pytest.mark.parametrize("factor", [200, 1000])
-def test_backlog_that_is_still_draining_gives_bounds(factor, keep):
-    total = outcome(keep=keep, faults=[(fl.SlowDown(factor=factor), 70, 1e6)]).total
+@pytest.mark.parametrize("name", BACKLOGS)
+def test_backlog_that_outlasts_the_load_gives_bounds(name, keep):
+    total = outcome(keep=keep, **BACKLOGS[name]).total
     assert (total.stuck, total.error_rate, total.late + total.unknown) == (0, None, total.in_flight)
     assert total.bounds["error_rate"] == pytest.approx((0, total.unknown / total.started))
-    assert total.bounds["p99"].low > END
+    assert total.bounds["max"].low > END or name == "starvation"
 
 
 def pooled(seed=1, keep="events"):
@@ -154,30 +159,28 @@ def test_overloaded_queue_that_keeps_its_order_has_no_overdue_work(keep):
 
 
 @KEEP
-@pytest.mark.parametrize(
-    ("export_time", "expected"), [(204, (0, 5, 0)), (3600, (0, 0, 5)), (1e9, (5, 0, 0))]
-)
-def test_work_is_followed_for_two_run_lengths(export_time, expected, keep):
-    total = outcome(keep=keep, exports=range(5, 100, 20), export_time=export_time).total
-    assert (total.stuck, total.late, total.unknown) == expected
+@pytest.mark.parametrize(("export_time", "expected"), [(204, (0, 5)), (9e4, (0, 5)), (2e5, (5, 0))])
+def test_wait_of_a_thousand_run_lengths_is_a_hang(export_time, expected, keep):
+    _, exports = outcome(keep=keep, exports=range(5, 100, 20), export_time=export_time).clients
+    assert (exports.stuck, exports.late, exports.unknown) == (*expected, 0)
 
 
 @KEEP
-def test_job_in_service_meets_no_limit_that_it_may_miss(keep):
-    limits = {"at_least": {"success": 1}, "at_most": {"max": 100}}
+def test_long_job_is_judged_by_its_whole_duration(keep):
+    limits = {"at_least": {"success": 1}, "at_most": {"max": 3599}}
     verdicts = gate(limits, keep=keep, exports=[5], export_time=3600)
-    assert [each.verdict for each in verdicts.objectives] == ["no verdict"] * 2
+    assert sorted(each.verdict for each in verdicts.objectives) == ["met", "missed"]
 
 
 @KEEP
-@pytest.mark.parametrize(("client", "stuck"), [("web", 1), ("exports", 2)])
-def test_job_in_service_hides_no_lost_request(client, stuck, keep):
+@pytest.mark.parametrize("client", ["web", "exports"])
+def test_job_in_service_hides_no_lost_request(client, keep):
     def one_is_lost(seed):
         sim = shop(seed, keep, exports=[5], export_time=3600)
         sim.call_at(10, lambda: fl.request(sim, client, sim.event))
         return sim
 
-    assert outcome(one_is_lost).total.stuck == stuck
+    assert outcome(one_is_lost).total.stuck == 1
 
 
 @pytest.mark.parametrize("client", ["web", "exports"])
@@ -251,7 +254,7 @@ def test_fault_after_the_end_does_not_strike_the_open_work():
         fl.inject(sim, exporter, fl.Outage(), when=fl.Once(at=END + 1))
         return sim
 
-    assert outcome(doomed).total.late == 2
+    assert outcome(doomed).clients[1].late == 2
 
 
 def test_look_changes_no_event_and_its_verdict_is_saved(tmp_path):
@@ -268,7 +271,7 @@ def test_look_changes_no_event_and_its_verdict_is_saved(tmp_path):
         reporting.summarise_aggregates(Aggregates.load(tmp_path / "run.json")),
     ]
     assert [(summary.requests.stuck, summary.requests.late) for summary in summaries[::2]] == [
-        (0, 2)
+        (0, 3)
     ] * 2
     assert summaries[1].requests.stuck == 0
 
@@ -293,11 +296,6 @@ def test_late_request_counts_in_the_period_in_which_it_began(tmp_path):
     assert [objective.observed for objective in objectives] == pytest.approx([0.1, 60.1])
 
 
-def test_ordinary_run_is_not_continued():
-    run = lab.run(shop, until=END, overrides={"backend": {"concurrency": 50, "service_time": 3}})
-    assert not run.facts.is_drained
-
-
 def continued(act):
     """Return a model with two long jobs, which does something soon after the end of its run."""
 
@@ -309,9 +307,9 @@ def continued(act):
     return model
 
 
-def test_model_that_breaks_after_its_end_keeps_its_run_and_the_guess():
+def test_model_that_breaks_after_its_end_is_still_followed():
     run = lab.run(continued(lambda: 1 / 0), until=END)
-    assert (run.facts.status, run.facts.followed) == ("complete", ())
+    assert (run.facts.status, run.work("exports")["duration"].to_list()) == ("complete", [60, 60])
 
 
 def page(seed=1, *, ending="gather", returns_numbers=False):

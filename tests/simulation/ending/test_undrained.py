@@ -22,8 +22,8 @@ KEEP = pytest.mark.parametrize("keep", ["events", "aggregates"])
 
 
 def undrainable(sim):
-    """Return a simulation that raises as soon as it runs past its end."""
-    sim.call_at(END + 1e-6, lambda: 1 / 0)
+    """Return a simulation that could open a file, and so may not run past its end."""
+    sim.call_at(2 * END, lambda: open(__file__).close())  # noqa: PTH123
     return sim
 
 
@@ -46,7 +46,7 @@ UNDRAINED = {
     "held": lambda: lab.run(storm(), until=END),
     "own recording": lambda: taken_from(storm()),
     "own aggregates": lambda: taken_from(storm(keep="aggregates")),
-    "aborted": lambda: lab.run(lambda: undrainable(storm()), until=END),
+    "impure": lambda: lab.run(lambda: undrainable(storm()), until=END),
     "aggregates": lambda: lab.aggregate(lambda: undrainable(storm(keep="aggregates")), until=END),
 }
 
@@ -85,17 +85,18 @@ def test_ordinary_work_in_flight_stays_cut_off():
 
 
 @KEEP
-def test_work_that_outlasts_an_aborted_drain_is_unknown(keep):
+def test_backlog_is_unknown_if_an_exception_stops_the_load(keep):
     def model():
-        sim = storm(keep=keep)
+        sim = fl.Simulation(1, keep=keep)
+        db = fl.Backend(sim, "db", service_time=0.7, discipline=fl.Lifo())
+        fl.Workload(sim, "web", fl.poisson(2), db.request)
         sim.call_at(END + 1, lambda: 1 / 0)
         return sim
 
-    truth = requests_of(lab.run(storm, until=END))
-    shown = requests_of(lab.aggregate(model, until=END))
-    low, high = shown.bounds["error_rate"]
-    assert 0 < shown.unknown < shown.in_flight
-    assert low < truth.error_rate <= high
+    run = lab.aggregate(model, until=END)
+    shown = requests_of(run)
+    assert (shown.failed, shown.unknown > shown.in_flight - 4) == (0, True)
+    assert "ZeroDivisionError" in run.facts.estimates[0].reason
 
 
 @pytest.mark.parametrize("starts", [[30], [30, 40]])
@@ -140,7 +141,7 @@ def test_gate_has_no_verdict_if_unknown_work_may_break_the_limit_on_lost_work(ke
     assert not verdicts
     assert [each.verdict for each in verdicts.objectives] == ["met", "no verdict"]
     assert verdicts.conclusion.startswith("has no verdict")
-    assert "ZeroDivisionError" in verdicts.cautions[0]
+    assert "`open`" in verdicts.cautions[0]
 
 
 @KEEP
@@ -172,10 +173,14 @@ def mail(seed=1, keep="events", lost=0.3, *, has_export=False):
 
 
 @pytest.mark.parametrize("has_export", [False, True])
-def test_lost_delayed_messages_give_a_gate_no_verdict(has_export):
+def test_lost_delayed_messages_keep_a_gate_from_passing(has_export):
     verdicts = gate(mail, {"error_rate": "1%"}, has_export=has_export)
+    assert (bool(verdicts), verdicts.objectives[-1].verdict) == (False, "missed")
+    verdicts = gate(
+        lambda seed: undrainable(mail(seed, has_export=has_export)), {"error_rate": "1%"}
+    )
     assert (bool(verdicts), verdicts.objectives[-1].verdict) == (False, "no verdict")
-    assert "`delay=`" in verdicts.cautions[0]
+    assert "repeatable" in verdicts.cautions[0]
 
 
 def test_delayed_messages_that_are_not_due_give_no_bounds():
@@ -227,7 +232,7 @@ def page(seed=1, *, is_abandoned=False):
 
 @pytest.mark.parametrize(
     ("model", "reason"),
-    [(page, "model function"), (lambda: lambda: undrainable(page()), "ZeroDivisionError")],
+    [(page, "model function"), (lambda: lambda: undrainable(page()), "`open`")],
 )
 def test_failed_task_that_could_not_be_followed_is_a_caution(model, reason):
     facts = lab.run(model(), until=END).facts
@@ -299,7 +304,7 @@ def test_fault_is_blamed_only_for_a_certain_miss(limits, verdict, breaks_at):
     )
     assert found.frame["verdict", "breaks_at"].row(0) == (verdict, breaks_at)
     assert bool(found) == (verdict == "tolerated")
-    assert any("ZeroDivisionError" in each for each in found.cautions)
+    assert any("`open`" in each for each in found.cautions)
     assert found.plot() is not None
 
 
@@ -325,5 +330,5 @@ def test_fault_sweep_names_a_failed_task_that_it_could_not_follow(options):
 
 
 def test_impact_says_why_it_has_only_bounds():
-    impact = lab.impact(UNDRAINED["aborted"]())
-    assert any("ZeroDivisionError" in each for each in impact.cautions)
+    impact = lab.impact(UNDRAINED["impure"]())
+    assert any("`open`" in each for each in impact.cautions)

@@ -14,7 +14,7 @@ import foundation_lab as fl
 from foundation_lab import lab
 from foundation_lab.errors import RunInterrupted
 from foundation_lab.recording.origin import model_of
-from foundation_lab.simulation.ending import watchdog
+from foundation_lab.simulation.drain import watchdog
 from tests.experiments.containment.models import (
     END,
     TICKS,
@@ -89,7 +89,19 @@ def test_clock_that_creeps_is_stopped():
         while True:
             yield 1e-6
 
-    assert "grew too fast" in obstacle_with(lambda sim: sim.now == 110 and sim.process(creep()))
+    run = lab.run(lambda: with_a_long_job(lambda s: s.now == 110 and s.process(creep())), until=END)
+    assert run.work()["outcome"].to_list() == [None]
+
+
+@pytest.mark.usefixtures("impatient")
+def test_model_whose_steps_become_costly_is_not_followed(monkeypatch):
+    def think(sim):
+        while True:
+            yield 0.01
+            sum(range(100_000))
+
+    monkeypatch.setattr(watchdog, "LONGEST_IN_INSTANTS", 0.1)
+    assert "too slow" in obstacle_with(lambda sim: sim.now == 110 and sim.process(think(sim)))
 
 
 def leave(sim):
@@ -98,7 +110,7 @@ def leave(sim):
 
 
 def test_exit_after_the_end_does_not_end_the_program():
-    assert "SystemExit" in obstacle_with(leave)
+    assert obstacle_with(leave) is None
 
 
 def press_ctrl_c(sim):

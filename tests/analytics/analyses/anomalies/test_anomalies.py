@@ -224,9 +224,9 @@ def heavy_tailed(seed, fault_at=None):
     return sim
 
 
-@pytest.mark.parametrize(("fault_at", "is_found"), [(1, False), (18, True), (118, False)])
+@pytest.mark.parametrize(("fault_at", "is_found"), [(1, False), (18, True), (117, False)])
 def test_backlog_during_a_recorded_fault_is_found(fault_at, is_found):
-    run = lab.run(heavy_tailed, overrides={"fault_at": fault_at}, seed=8, until=120)
+    run = lab.run(heavy_tailed, overrides={"fault_at": fault_at}, seed=8, until=119)
     assert lab.anomalies(run).outcome == ("found" if is_found else "undecided")
     assert lab.anomalies(run).frame.is_empty() != is_found
     assert lab.anomalies(run, by="client").outcome == lab.anomalies(run).outcome

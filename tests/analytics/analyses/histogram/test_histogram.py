@@ -11,7 +11,7 @@ from tests.lab.inputs import depot_run, depot_sweep, request_log
 
 
 def latencies(*runs):
-    return pl.concat(run.requests.filter(client="web", outcome="ok")["duration"] for run in runs)
+    return pl.concat(run.work("web").filter(outcome="ok")["duration"] for run in runs)
 
 
 def test_the_bins_and_bars_are_those_of_numpy_for_the_successes():

@@ -116,7 +116,7 @@ def test_stuck_work_counts_as_failed():
     run = lab.run(hanging, until=60.5)
     result = lab.percentiles(run)
     assert result.frame["error_rate"].item() == pytest.approx(0.5, abs=0.02)
-    assert ["Stuck work" in caution for caution in result.cautions] == [True]
+    assert any("Stuck work" in caution for caution in result.cautions)
     assert any("stuck" in caution for caution in lab.percentiles(run, by="outcome").cautions)
     grouped = lab.anomalies(run, by="outcome")
     assert (grouped.outcome, "stuck" in grouped.headline) == ("undecided", True)
@@ -161,7 +161,8 @@ def test_the_backlog_of_an_overload_is_counted(seed, load):
 
     run = lab.run(queue, seed=seed, until=60)
     result = lab.percentiles(run)
-    counted = run.frame("request.started") if load > 1 else run.requests
+    counted = run.frame("request.started") if run.facts.is_drained else run.requests
+    assert run.facts.is_drained or load < 1
     assert (result.frame["count"].item(), result.cautions) == (len(counted), ())
 
 

@@ -226,7 +226,7 @@ def test_a_gate_judges_the_declared_entity():
 
 
 @pytest.mark.parametrize("metric", ["p99", "job.p99", "job.mean"])
-def test_a_gate_gives_no_verdict_on_spans_that_pile_up(metric):
+def test_a_gate_judges_spans_that_pile_up_by_their_full_durations(metric):
     def overloaded(seed):
         env = simpy.Environment()
         desk = simpy.Resource(env)
@@ -238,8 +238,10 @@ def test_a_gate_gives_no_verdict_on_spans_that_pile_up(metric):
         arrive(env, range(2000), job)
         return env
 
-    verdicts = lab.gate(overloaded, at_most={metric: 10_000}, **IN_PROCESS)
-    assert verdicts.objectives[0].verdict == "no verdict"
+    truth = 600 if metric == "job.mean" else 1190  # job k takes 1.6 + 0.6 k
+    for limit, verdict in (0.98 * truth, "missed"), (1.02 * truth, "met"):
+        verdicts = lab.gate(overloaded, at_most={metric: limit}, **IN_PROCESS)
+        assert verdicts.objectives[0].verdict == verdict
 
 
 def test_a_report_shows_a_model_that_has_only_declared_entities(tmp_path):

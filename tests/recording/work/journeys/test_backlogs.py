@@ -40,10 +40,10 @@ def test_journeys_before_and_behind_the_backlog_are_followed_too():
     assert found["p99"] == pytest.approx(true["duration"].quantile(0.99, "linear"))
 
 
-def test_streams_without_a_backlog_count_only_what_ended_in_the_run():
+def test_streams_without_a_backlog_are_followed_too():
     run = lab.run(pipeline, until=END)
     counts = dict(lab.percentiles(run).frame["stream", "count"].rows())
-    assert counts["web"] == len(run.requests)
+    assert counts["web"] == len(run.work("web")) > len(run.requests)
     assert counts["picking"] == len(run.work("messages").filter(service="picking"))
 
 

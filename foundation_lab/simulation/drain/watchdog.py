@@ -4,8 +4,11 @@ A loop that never yields takes no steps, so no step limit can end it. A thread t
 clock, and raises an exception in the model's thread if it stands still for too long. That works on
 every platform and in any thread, but not within one endless call of compiled code.
 
-The limit is an amount of work and not of time, so a slow or busy machine follows the same work as a
-fast one: it is in CPU time, and scales with the run's own cost and the speed of the interpreter.
+The phases limit their steps, but a step may be costly, as in a heartbeat that fits a model. So the
+whole drain phase has a limit too, far beyond what its steps take in any ordinary model.
+
+Each limit is an amount of work and not of time, so a slow or busy machine follows the same work as
+a fast one: it is in CPU time, and scales with the run's own cost and the speed of the interpreter.
 """
 
 from __future__ import annotations
@@ -25,7 +28,7 @@ from foundation_lab.simulation.patching.originals import (
 from foundation_lab.telemetry.real_threads import RealLock, this_thread
 
 if TYPE_CHECKING:
-    from foundation_lab.simulation.engine import Simulation
+    from foundation_lab.simulation.drain.engines import Engine
 
 LOOK_INTERVAL: Final = 0.1
 """The real seconds between two looks at the clock."""
@@ -35,6 +38,9 @@ LONGEST_IN_LOOPS: Final = 600_000_000
 
 LONGEST_IN_RUNS: Final = 25
 """It may also take this multiple of the whole run's CPU time."""
+
+LONGEST_IN_INSTANTS: Final = 8
+"""The whole drain phase may take this multiple of the limit for one instant."""
 
 _WEIGHT_OF_WAITING: Final = 0.1
 """Real time counts this much as well, since a loop that polls and sleeps takes hardly any CPU."""
@@ -53,18 +59,20 @@ class _Halt(BaseException):
 
 
 class Watchdog:
-    """Halts the ``with`` block if the simulation's clock stands still in it.
+    """Halts the ``with`` block if the simulation's clock stands still, or it takes far too long.
 
     Attributes:
         has_halted: Whether it has done so.
+        cause: A clause that says why.
         is_interrupted: Whether `interrupt` was called.
     """
 
-    def __init__(self, sim: Simulation) -> None:
+    def __init__(self, engine: Engine) -> None:
         self.has_halted = self.is_interrupted = False
-        self._sim = sim
+        self.cause = "the model's clock stood still after the end of the run"
+        self._engine = engine
         self._thread = this_thread()
-        self._cost_of_run = time.process_time() - sim._ending.cpu_time_at_start
+        self._cost_of_run = time.process_time() - engine.sim._ending.cpu_time_at_start
         self._is_hurried = self._is_armed = False
         self._instant: float | None = None
         self._halting, self._ended = RealLock(), new_lock()
@@ -87,32 +95,38 @@ class Watchdog:
     def interrupt(self) -> None:
         """Stop the simulation for Ctrl-C, and halt it if it does not stop soon."""
         self.is_interrupted = self._is_hurried = True
-        self._sim.stop()
+        self._engine.stop()
+
+    def stand_down(self) -> None:
+        """Stop watching until `start_over`, since no code of the model runs meanwhile."""
+        self._is_armed = False
 
     def start_over(self) -> None:
         """Allow the whole limit again, for the clean-up at the last instant."""
-        self._instant, self._is_hurried = None, False
+        self._instant, self._is_hurried, self._is_armed = None, False, True
 
     def _watch(self) -> None:
+        began = time.process_time()
         limit, since, waited = math.inf, 0.0, 0.0
         while not acquire_really(self._ended, timeout=LOOK_INTERVAL):
-            waited += LOOK_INTERVAL
-            if self._instant != (now := self._sim.now):
-                self._instant, since, waited = now, time.process_time(), 0.0
-            if waited < _GRACE:
-                continue
-            if limit == math.inf:
+            waited, spent = waited + LOOK_INTERVAL, time.process_time()
+            if self._instant != (now := self._engine.now):
+                self._instant, since, waited = now, spent, 0.0
+            if limit == math.inf and max(waited, (spent - began) / LONGEST_IN_INSTANTS) >= _GRACE:
                 limit = max(LONGEST_IN_RUNS * self._cost_of_run, _cost_of_loops())
-            effort = time.process_time() - since + _WEIGHT_OF_WAITING * waited
-            if self._is_hurried or effort > limit:
+            effort = spent - since + _WEIGHT_OF_WAITING * waited
+            if waited >= _GRACE and (self._is_hurried or effort > limit):
                 self._halt()
                 waited = 0.0
+            elif spent - began > LONGEST_IN_INSTANTS * limit and not self.has_halted:
+                self.cause = "the model became too slow after the end of the run"
+                self._halt()
 
     def _halt(self) -> None:
         with self._halting:
             if self._is_armed:
                 self.has_halted = True
-                self._sim.stop()  # in case the exception ends only one process
+                self._engine.stop()  # in case the exception ends only one process
                 _raise_in(self._thread)
 
 
