@@ -195,11 +195,15 @@ class Survey(Generic[Summary]):
         notes, cautions = wording.on_stragglers(streams), wording.on_cut_off_work(streams)
         if not any(scope.omits_stuck_work for scope in scopes):
             cautions = [*wording.on_stuck_work(streams), *cautions]
-        omits_late_work = any(scope.omits_late_work for scope in scopes)
-        late = wording.on_late_work(streams, is_included=not omits_late_work)
-        if omits_late_work and any(one.work.fills_tail(one.work.late) for one in streams):
-            return notes, [*cautions, *late]
-        return [*notes, *late], cautions
+        has_late_tail = any(one.work.has_late_tail for one in streams)
+        if any(scope.omits_late_work for scope in scopes):
+            excluded = wording.on_late_work(streams, is_included=False)
+            if has_late_tail:
+                return notes, [*cautions, *excluded]
+            return [*notes, *excluded], cautions
+        if has_late_tail:
+            return [*notes, *wording.on_late_work(streams, is_included=True)], cautions
+        return notes, cautions
 
     def _plot_data(
         self,

@@ -42,11 +42,12 @@ class Unfinished(NamedTuple):
         total: The number of items that the metrics count, for scale.
         cut_off: The number of slow items that were cut off, and so are not counted.
         stuck: The number of items that never ended, and count as failed.
-        late: The number of items that ended in the drain phase, unless they were all ordinary.
+        late: The number of items that ended in the drain phase.
         is_growing: Whether the work is part of a growing backlog.
         runs: The number of runs over which the counts are summed.
         in_flight: The number of all items that were cut off, slow or not.
         unknown: The number of items whose unknown outcome gives the metrics bounds.
+        slow_late: The number of slow items among those that are `late`.
     """
 
     total: int = 0
@@ -57,6 +58,7 @@ class Unfinished(NamedTuple):
     runs: int = 1
     in_flight: int = 0
     unknown: int = 0
+    slow_late: int = 0
 
     @classmethod
     def pooled(cls, seeds: Sequence[Unfinished]) -> Unfinished:
@@ -67,7 +69,12 @@ class Unfinished(NamedTuple):
     @property
     def is_mostly_stuck(self) -> bool:
         """Whether the error rate accounts for most of this work."""
-        return self.stuck > self.cut_off + self.late + self.unknown
+        return self.stuck > self.cut_off + self.slow_late + self.unknown
+
+    @property
+    def has_late_tail(self) -> bool:
+        """Whether the work that ended in the drain phase affects the tail latency."""
+        return self.fills_tail(self.slow_late)
 
     @property
     def has_straggler(self) -> bool:
@@ -116,10 +123,11 @@ def unfinished_in(
     return found._replace(
         cut_off=int((is_old & in_flight.is_in(State.IN_FLIGHT)).sum()),
         stuck=counts[State.STUCK],
-        late=int(is_late.sum()) if found.fills_tail(int((is_old & is_late).sum())) else 0,
+        late=int(is_late.sum()),
         is_growing=is_growing,
         in_flight=counts[State.IN_FLIGHT],
         unknown=counts[State.OVERDUE] + counts[State.DRAINING],
+        slow_late=int((is_old & is_late).sum()),
     )
 
 

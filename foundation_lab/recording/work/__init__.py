@@ -19,11 +19,12 @@ modules find the work items:
 These classify the work that is still in flight at the end of a run:
 
 - `overdue`: a heuristic for whether it is stuck or a backlog.
-- `suspects`: which of it is worth following beyond the end of the run.
+- `suspects`: whether it could matter, and so is followed beyond the end of the run.
 - `item_times`: supplies `suspects` with request and message times, without dataframes.
 - `risky_faults`: until when a fault could have lost it.
 - `follower`: what became of it in the drain phase.
-- `sequels`: the messages that it went on to publish.
+- `sequels`: the messages and jobs that its journeys gained there.
 - `final_states`: applies that result to rows.
-- `estimates`: the streams that could not be followed, and the caution on them.
+- `followed_rows`: lists it for `Recording.work`.
+- `estimates`: the cautions on work that is stuck, unknown or could not be followed.
 """

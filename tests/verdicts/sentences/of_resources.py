@@ -204,10 +204,11 @@ def workers_work(scene, share):
     share.lies_between(min(own_work), max(own_work))
 
 
-@reads("Excludes {count} slow request[s] that finished after the run")
+@reads("Excludes {count} slower request[s] that finished after the run")
 def late_requests(scene, count):
-    tally = Tally.of(scene.run, "requests")
-    count.lies_between(tally.count("late"), tally.count("late") + tally.count("fails_late"))
+    pieces = scene.run.pieces("requests")
+    longest = max(piece.age for piece in pieces if piece.end is not None)
+    count.equals(int((Tally.of(scene.run, "requests")["late"] > longest).sum()))
 
 
 @reads("{took:duration}, ended at {end:time}")
