@@ -102,6 +102,7 @@ class Scope:
         notes: Footer clauses that say how a dataframe was read.
         peers: The series that are groups of a dataframe's main column, and hence comparable.
         unfinished: Pairs of a stream and its unfinished work. A sweep has a pair for each seed.
+        has_followed_work: Whether the rows of a dataframe include work that outlasted its run.
         omits_late_work: Whether the analysis needs events, which the drain phase does not record.
         advisories: Advice that every analysis of this data displays.
         log_groups: The groups into which a log's requests are divided, if there are several.
@@ -122,6 +123,7 @@ class Scope:
     notes: tuple[str, ...] = ()
     peers: tuple[str, ...] = ()
     unfinished: tuple[tuple[Label, Unfinished], ...] = ()
+    has_followed_work: bool = False
     omits_late_work: bool = False
     advisories: tuple[str, ...] = ()
     log_groups: tuple[Label, ...] = ()

@@ -103,7 +103,8 @@ class Source:
         if query.windows:
             scope = replace(scope, write=replace(scope.write, decimals=query.windows.decimals))
         if not isinstance(data, Events):
-            scope = replace(scope, rows=sum(len(subject.work) for subject in source.subjects))
+            rows = sum(len(subject.work) for subject in source.subjects)
+            scope = replace(scope, rows=rows, has_followed_work=dataframes.has_followed_work(data))
         if sample := text_of_sample_rate(dataframes.sample_rate_of(data)):
             scope = replace(scope, cautions=(*scope.cautions, f"counts are based on {sample}"))
         return replace(source, scope=scope)

@@ -11,6 +11,7 @@ import polars as pl
 
 from foundation_lab.measures.items import DECIMALS, ROUNDING, Items, State
 from foundation_lab.measures.periods import started_in
+from foundation_lab.recording.dataframes import has_followed_work
 from foundation_lab.recording.work.kinds import LATENCY, LEADERLESS, OBSERVED, work_named
 from foundation_lab.recording.work.leaderless import is_long
 from foundation_lab.telemetry.call_parts import OUTCOMES
@@ -150,8 +151,7 @@ def _of_group(rows: pl.DataFrame, column: str, label: Label) -> Subject:
     is_failed = (outcomes != "ok").fill_null(value=False).to_numpy()
     work = Items.finished(timings["start"].to_numpy(), values, is_failed)
     # `Recording.work` lists an item without an outcome only if that outcome is unknown.
-    is_of_a_run = {"sequence", "correlation_id"} <= set(rows.columns)
-    unknown = State.DRAINING if is_of_a_run and rows["sequence"].has_nulls() else State.IN_FLIGHT
+    unknown = State.DRAINING if has_followed_work(rows) else State.IN_FLIGHT
     work = work.with_state(outcomes.is_null().to_numpy(), unknown)
     work = replace(work, has_outcomes=label.has_outcomes, shows_unfinished=outcomes.has_nulls())
     # A value such as `wait` or `bytes` does not say when its work ended, which throughput needs.

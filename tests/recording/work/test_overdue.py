@@ -219,7 +219,7 @@ def test_a_slow_client_excuses_no_hang_of_a_fast_one_also_after_saving(tmp_path)
     counted = Aggregates.load(Aggregates.of(run).save(tmp_path / "run.json"))
     for summary in (summarise(run), summarise(loaded), summarise_aggregates(counted)):
         assert {each.name: each.stuck for each in summary.clients} == {"web": hung, "reports": 0}
-        assert summary.requests.success == len(run.requests) / (len(run.requests) + hung)
+        assert summary.requests.success == pytest.approx(1 - hung / len(run.work()))
         assert summary.requests.mean_age == pytest.approx(summarise(run).requests.mean_age)
     assert main_work(run).standstill is None
     both = lab.run(two_clients, until=300, overrides={"hanging": ("web", "reports")})
@@ -230,7 +230,7 @@ def test_a_slow_client_excuses_no_hang_of_a_fast_one_also_after_saving(tmp_path)
 def test_caption_of_an_analysis_counts_the_overdue_work(analysis):
     hung, healthy = (lab.run(two_clients, until=until) for until in (100, 79))
     words = f"excluded: {len(main_work(hung).overdue)} requests"
-    for given in (hung, hung.requests, hung.work()):
+    for given in (hung, hung.requests):
         assert words in analysis(given)._repr_html_()
     assert "stuck" not in analysis(healthy)._repr_html_().lower()
 
@@ -238,8 +238,17 @@ def test_caption_of_an_analysis_counts_the_overdue_work(analysis):
 @pytest.mark.parametrize("verb", [lab.percentiles, lab.trends, lab.anomalies, lab.correlations])
 def test_analysis_of_ended_rows_counts_the_overdue_work_of_their_run(verb):
     hung = lab.run(two_clients, until=100)
-    for given in (hung, hung.requests, hung.work()):
+    for given in (hung, hung.requests):
         assert str(len(main_work(hung).overdue)) in str(verb(given))
+
+
+def test_rows_of_followed_work_give_the_error_rate_of_their_run():
+    hung = lab.run(two_clients, until=100)
+    expected = lab.percentiles(hung).frame["error_rate"].to_list()
+    for rows in (hung.work(), hung.work().to_pandas()):
+        assert lab.percentiles(rows).frame["error_rate"].to_list() == expected
+        assert "unfinished" not in str(lab.percentiles(rows))
+    assert "unfinished" in str(lab.percentiles(hung.requests))
 
 
 def test_a_delayed_message_is_not_overdue_before_its_time():

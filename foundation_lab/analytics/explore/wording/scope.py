@@ -16,7 +16,8 @@ def scope_notes(survey: Survey[Any]) -> list[str]:
     spans = {scope.write.span(*scope.period) for scope in scopes if scope.has_times}
     notes = [", ".join(filter(None, [_runs(survey), *(spans if len(spans) == 1 else ())]))]
     if not survey.is_sweep and any(scope.rows is not None for scope in scopes):
-        unfinished = "" if scopes[0].keys == ("series",) else ", not unfinished requests"
+        is_whole = scopes[0].keys == ("series",) or all(one.has_followed_work for one in scopes)
+        unfinished = "" if is_whole else ", not unfinished requests"
         notes.append(f"only the dataframe's rows were examined{unfinished}")
     if scopes[0].write.in_model_time:
         notes.append("times are in the model's unit")
