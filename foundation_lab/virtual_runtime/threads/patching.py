@@ -50,6 +50,7 @@ from foundation_lab.virtual_runtime.threads.preexisting_locks import lock_patche
 from foundation_lab.virtual_runtime.threads.real_loops import OlderLoop
 from foundation_lab.virtual_runtime.threads.scheduler import FIRST_IDENT, ThreadScheduler
 from foundation_lab.virtual_runtime.threads.sent_exceptions import sending_patches
+from foundation_lab.virtual_runtime.threads.signal_masks import mask_patches
 from foundation_lab.virtual_runtime.threads.simple_queue import queue_patches
 from foundation_lab.virtual_runtime.threads.system_waits import Waits, system_waits
 from foundation_lab.virtual_runtime.wrappers import in_place_of, picklable_originals
@@ -323,6 +324,7 @@ def _has_only_real_workers(pool: Any) -> bool:
 def _replacements() -> Iterator[Patch]:
     yield from _patches_for_all_threads()
     yield from lock_patches()
+    yield from mask_patches()
     yield _thread, "allocate_lock", VirtualLock
     yield in_place_of(_thread, "get_ident", ident_of_running)
     yield in_place_of(_thread, "start_new_thread", _start_new_thread)
