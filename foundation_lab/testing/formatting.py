@@ -54,6 +54,8 @@ def record_lines(records: Iterable[Record]) -> list[str]:
 def describe_got(value: object, name: str = "") -> str:
     """Return the `repr` of the value with a name, without secrets, and shortened if it is long."""
     text = shown_text(repr(shown_value(name, value)))
+    if name and type(value) is float:  # recordings store a field such as ``attempt=1`` as 1.0
+        text = text.removesuffix(".0")
     if len(text) <= LONGEST_VALUE or current().verbose:
         return text
     return f"{text[:LONGEST_VALUE]}… ({len(text):,} characters)"

@@ -9,12 +9,17 @@ from traceback import walk_stack
 from typing import TYPE_CHECKING, Final
 from weakref import WeakKeyDictionary, WeakSet
 
+from foundation_lab.testing.following.idle_threads import is_between_jobs
+
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
 
     from foundation_lab.simulation.engine import Simulation
     from foundation_lab.testing.plugin.virtual_session import VirtualSession
     from foundation_lab.virtual_runtime.threads.leftovers import Leftover
+
+_all_threads, _main_thread = threading.enumerate, threading.main_thread
+"""The plugin lists the threads in every test, also in one that mocks these functions."""
 
 _TESTS: Final[WeakKeyDictionary[threading.Thread, str | None]] = WeakKeyDictionary()
 """For each known thread, the test function that left it behind; ``None`` for all other threads."""
@@ -29,7 +34,7 @@ _REQUESTED: Final[set[str]] = set()
 """The fixtures that the running test asks for, as opposed to those that every test gets."""
 
 _IDLE: Final[WeakSet[threading.Thread]] = WeakSet()
-"""The threads of earlier tests that were waiting for a job when the running test began."""
+"""The older threads that were waiting for a job when the running test began."""
 
 SUITES: Final[list[VirtualSession]] = []
 """The runs of pytest whose tests share a clock, the innermost last."""
@@ -37,13 +42,13 @@ SUITES: Final[list[VirtualSession]] = []
 
 def begin_test(requested: Iterable[str] = ()) -> None:
     """Note the threads that are older than the test that begins, and its fixtures."""
-    _OLDER[:] = [set(threading.enumerate())]
+    _OLDER[:] = [set(_all_threads())]
     _REQUESTED.clear()
     _REQUESTED.update(requested)
     for leftover in leftovers():
         leftover.forget_jobs()
     _IDLE.clear()
-    _IDLE.update(each for each in _OLDER[0] if _TESTS.get(each) and _waits_for_a_job(each))
+    _IDLE.update(filter(_waits_for_a_job, _OLDER[0] - {_main_thread()}))
 
 
 def was_idle(thread: threading.Thread) -> bool:
@@ -55,7 +60,7 @@ def _waits_for_a_job(thread: threading.Thread) -> bool:
     innermost = sys._current_frames().get(thread.ident or 0)
     if innermost is None:  # a virtual thread, which outlives its test only if it is idle
         return True
-    return any(
+    return is_between_jobs(innermost) or any(
         (frame.f_globals.get("__name__"), frame.f_code.co_name) == ("queue", "get")
         for frame, _ in walk_stack(innermost)
     )
@@ -70,17 +75,17 @@ def leftovers() -> list[Leftover]:
 @contextmanager
 def setting_up(fixture: str) -> Iterator[None]:
     """Note the threads that a fixture of a wider scope starts in the block."""
-    older = set(threading.enumerate())
+    older = set(_all_threads())
     try:
         yield
     finally:
-        for thread in set(threading.enumerate()) - older:
+        for thread in set(_all_threads()) - older:
             _FIXTURES.setdefault(thread, fixture)
 
 
 def end_phase(test: str, phase: str) -> None:
     """Note the threads of a test's setup, call or teardown; those of fixtures may serve others."""
-    for thread in threading.enumerate():
+    for thread in _all_threads():
         _TESTS.setdefault(thread, test if phase == "call" else None)
     if phase == "teardown":
         _OLDER.clear()
@@ -110,7 +115,7 @@ def fixture_of(thread: threading.Thread) -> str | None:
 def threads_of(fixture: str) -> list[threading.Thread]:
     """Return the living threads that a fixture of a wider scope has started."""
     # Before Python 3.13, `is_alive` fails for a virtual thread outside of its block.
-    return [thread for thread in threading.enumerate() if _FIXTURES.get(thread) == fixture]
+    return [thread for thread in _all_threads() if _FIXTURES.get(thread) == fixture]
 
 
 def paused_suite(sim: Simulation) -> VirtualSession | None:

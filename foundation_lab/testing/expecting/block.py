@@ -11,6 +11,7 @@ from foundation_lab.testing.configuration import DEFAULT_WITHIN
 from foundation_lab.testing.expecting.listener import Listener
 from foundation_lab.testing.expecting.pending import begin_to_wait, stop_waiting
 from foundation_lab.testing.following.application import PAUSE
+from foundation_lab.testing.following.crashes import question_absence
 from foundation_lab.testing.following.instant_hooks import Window
 from foundation_lab.testing.following.real_time import real_time_of
 from foundation_lab.testing.following.run_until import (
@@ -387,6 +388,7 @@ class Expectation(Listener):
 
     def _question_later_events(self) -> None:
         """Doubt a check that forbids more events, or leave that to an audit."""
+        question_absence(str(self), self._sim)
         elsewhere = self._period and self._period.doubt_about_others()
         if doubt := elsewhere or self._doubt(has_waited=self.within > 0):
             warn_of(doubt, f"{self} may have missed events")

@@ -24,6 +24,8 @@ from foundation_lab.testing.expecting.failure_message import (
 from foundation_lab.testing.expecting.history import Mark
 from foundation_lab.testing.expecting.listener import Listener
 from foundation_lab.testing.expecting.pending import is_kept
+from foundation_lab.testing.expecting.whole_spans import TAKEN_ONCE, WholeSpans
+from foundation_lab.testing.following.crashes import question_absence
 from foundation_lab.testing.following.real_time import Stopwatch, real_time_of
 from foundation_lab.testing.following.run_until import Ending
 from foundation_lab.testing.formatting import describe_record, record_lines
@@ -61,6 +63,7 @@ class CountExpectation(Expectation):
         self.least = least
         self.most = most
         self.passes_on_absence = least == 0
+        self._spans = WholeSpans([wanted])
 
     def __len__(self) -> int:
         return len(self.records)
@@ -74,7 +77,9 @@ class CountExpectation(Expectation):
         return self.most is not None and len(self.records) >= self.least
 
     def _see(self, record: Record) -> None:
-        if self._wanted[0].matches(record):
+        wanted = self._wanted[0]
+        self._spans.see(record)
+        if not self._spans.hides(record, wanted) and wanted.matches(record):
             self.records.append(record)
             count = len(self.records)
             if self.most is None:
@@ -88,7 +93,7 @@ class CountExpectation(Expectation):
         came_so_often = f"{wanted} occurred {'once' if count == 1 else f'{count} times'}"
         if count < self.least or (self.most is not None and count > self.most):
             headline = f"{came_so_often}, but {self._bounds} expected {self._span}"
-        elif self.most is not None and ending.kind in ("stopped", "livelock", "wall"):
+        elif self.most is not None and ending.is_premature:
             headline = f"{came_so_often}, but the run ended early, so the count may be incomplete"
         else:
             return None
@@ -98,9 +103,14 @@ class CountExpectation(Expectation):
             lines.append("matching events:" if count <= most else f"last {most} matching events:")
             lines += record_lines(self.records[-most:])
         if count < self.least:
-            lines += near_misses(self._sim, wanted, self.since, but=self.records)
+            lines += near_misses(
+                self._sim, wanted, self.since, but=self.records, objection=self._objection
+            )
             lines += [] if count else _slips(self, wanted)
         return compose(headline, lines, describe_simulation(self._sim))
+
+    def _objection(self, record: Record) -> str:
+        return TAKEN_ONCE if self._spans.hides(record, self._wanted[0]) else ""
 
     @property
     def _as_written(self) -> Call:
@@ -215,7 +225,7 @@ class Refutation(Expectation):
                 [f"matching event: {describe_record(self._decisive)}"],
                 describe_simulation(self._sim),
             )
-        if ending.kind in ("stopped", "livelock", "wall"):
+        if ending.is_premature:
             return compose(
                 f"{self._wanted[0]} did not occur, but the run ended too early to rule it out",
                 describe_ending(self._sim, ending),
@@ -278,7 +288,7 @@ class Capture(Listener):
         return iter(tuple(self.records))
 
     def __str__(self) -> str:
-        names = [wanted.pattern for wanted in self._wanted] + ["consume=True"] * self._consume
+        names = [wanted.name for wanted in self._wanted] + ["consume=True"] * self._consume
         return f"capture_events({', '.join(names)})"
 
     def pop(
@@ -363,6 +373,7 @@ class Capture(Listener):
         period, has_run = self._period, self._sim._runs > 0
         if self._warn_if_vacuous(period.why_idle(only_new_work=has_run) if period else None):
             return
+        question_absence(str(self), self._sim)
         if period and (doubt := period.doubt(self._wanted)):
             warn_of(doubt, f"{self} may have missed events")
         else:

@@ -135,6 +135,7 @@ class SequenceExpectation(Expectation):
             but=beginning.records,
             when="during the wait" if last is None else f"after #{last.sequence}",
             objection=lambda record: self._search.objection(beginning, place, record),
+            also_wanted=self._wanted,
         ) or ["every event with this name was already matched by another step"]
         if last is None:
             lines += earlier(self._sim, wanted, self.since, "the block")

@@ -127,8 +127,8 @@ def refute_event(
     (inclusive) or no events are scheduled. In the latter case the clock does not advance further,
     so use `Clock.advance` if you need it to.
 
-    If real threads, tasks or child processes are running, pass a short `within`, which then elapses
-    in real time. With the default or a long value, the assertion returns early with a warning.
+    While the test's own real threads or tasks run, `within` elapses in real time. If it outlasts
+    the limit `real_wait` of `settings`, the assertion fails: use virtual time instead.
 
     Raises:
         AssertionError: If a matching event is emitted, the run is stopped early, or telemetry is
@@ -166,7 +166,8 @@ def assert_count(
 
     Pass either `exactly`, or one or both of `at_least` and `at_most`. With an upper limit, the wait
     lasts until the timeout or until the limit is exceeded. Without one, it ends at the last
-    required event. Other arguments are those of `assert_event`.
+    required event. Under its bare name, a span counts once. Other arguments are those of
+    `assert_event`.
 
     Returns:
         The expectation; its `records` are the matching records.
@@ -209,7 +210,8 @@ def assert_sequence(
     """Assert that several events are emitted, by default in order.
 
     Each event can match only one step. Every assignment of events to steps is tried, so a partial
-    match that fails does not prevent a later one.
+    match that fails does not prevent a later one. Under its bare name, a span is one event: its
+    start, or its end if a step asks for a field that only the end has.
 
     Simultaneous events count in the order in which they were emitted. Time limits are inclusive.
 

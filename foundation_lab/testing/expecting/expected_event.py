@@ -231,6 +231,11 @@ class Wanted(msgspec.Struct, frozen=True):
         return bound
 
     @property
+    def name(self) -> str:
+        """The name for messages. An application's event keeps the name that the test gives it."""
+        return str(self.spelt) if isinstance(self.spelt, OwnName) else self.pattern
+
+    @property
     def bindings(self) -> dict[str, str]:
         """The field that each name is bound to."""
         return {each.name: field for field, each in self.fields.items() if isinstance(each, Bind)}
@@ -260,7 +265,7 @@ class Wanted(msgspec.Struct, frozen=True):
         parts = [f"{name}={describe_wanted(value)}" for name, value in self.fields.items()]
         if self.where is not None:
             parts.append(f"where={describe_wanted(self.where)}")
-        return f"{self.pattern}({', '.join(parts)})"
+        return f"{self.name}({', '.join(parts)})"
 
 
 def wanted_event(

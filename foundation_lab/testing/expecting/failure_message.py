@@ -67,7 +67,7 @@ def describe_ending(sim: Simulation, ending: Ending) -> list[str]:
     now = seconds(now_in_test(sim))
     if not sim.telemetry.enabled:
         return [f"telemetry is disabled at t={now}, so no events can be observed"]
-    if ending.kind == "real":
+    if ending.kind in {"real", "unwatched"}:
         return list(ending.details)
     words = {
         "done": f"the check ended at t={now}",
@@ -105,12 +105,14 @@ def near_misses(
     but: Sequence[Record] = (),
     when: str = "during the wait",
     objection: Callable[[Record], str] = lambda _record: "",
+    also_wanted: Sequence[Wanted] = (),
 ) -> list[str]:
     """Return the events since a mark that are closest to the expected one, with differences.
 
     `but` are events that matched other steps; the result is empty if there are no others of the
     name. `bound` has the values of the names given by `bind`, and `when` is the period since the
-    mark in words. `objection` returns why an event with matching fields was rejected.
+    mark in words. `objection` returns why an event with matching fields was rejected. The
+    names that are `also_wanted` by the check are not offered as corrections.
     """
     if sim.keep != "events":
         return [NOTHING_KEPT]
@@ -125,7 +127,7 @@ def near_misses(
     if not candidates:
         if any(record.sequence >= since and wanted.matches_name(record.name) for record in but):
             return []
-        return _other_names(sim, wanted, since, but, when)
+        return _other_names(sim, wanted, since, but, when, also_wanted=also_wanted)
     differences = [(wanted.difference(record, bound), record) for record in candidates]
     differences.sort(key=lambda pair: (len(pair[0]), -pair[1].sequence))
     lines = [f"closest of {len(candidates)} with this name:"]
@@ -216,14 +218,21 @@ def _differing(difference: dict[str, tuple[Any, Any]], record: Record) -> list[s
 
 
 def _other_names(
-    sim: Simulation, wanted: Wanted, since: int, taken: Sequence[Record], when: str
+    sim: Simulation,
+    wanted: Wanted,
+    since: int,
+    taken: Sequence[Record],
+    when: str,
+    *,
+    also_wanted: Sequence[Wanted],
 ) -> list[str]:
     matched = {record.sequence: record.name for record in taken if record.sequence >= since}
     names = counts_since(sim, since) - Counter(matched.values())
     if not names:
         other = "other " if matched else ""
         return [f"no {other}events occurred {when}"]
-    alike = nearest(wanted.pattern, names)
+    unwanted = [name for name in names if not any(one.matches_name(name) for one in also_wanted)]
+    alike = nearest(wanted.pattern, unwanted)
     common = [name for name, _ in names.most_common() if name not in alike]
     shown = [*alike, *common][:5]
     listed = ", ".join(f"{name} ×{names[name]}" for name in shown)

@@ -16,7 +16,7 @@ from foundation_lab.testing.expecting.history import sequence_at
 from foundation_lab.testing.expecting.pending import attempt
 from foundation_lab.testing.following import crashes
 from foundation_lab.testing.following.application import Application
-from foundation_lab.testing.following.missed_events import Doubt
+from foundation_lab.testing.following.missed_events import TEST_CALLS, Doubt
 from foundation_lab.testing.following.real_work import stray_thread
 from foundation_lab.testing.past_events import past_records, timed_in_test
 from foundation_lab.testing.vacuity.activity import Period, unstarted_calls
@@ -97,8 +97,8 @@ class Listener:
         self._attach()
         if self._mark is not None:
             self._read_past_events(self._mark)
-        if not (crashes.is_collecting() or self._application.is_simulated):  # outside of pytest
-            self._following.enter_context(crashes.collecting())
+        if not (crashes.is_collecting() or self._application.is_simulated):  # no `sim` fixture
+            (TEST_CALLS or [self._following])[-1].enter_context(crashes.collecting())
         if receiver() is None and not self._application.is_simulated:
             self._following.enter_context(receiving(self._sim.telemetry))
         return self

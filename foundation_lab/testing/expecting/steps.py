@@ -16,6 +16,7 @@ import msgspec
 from foundation_lab.telemetry.pattern import EventName
 from foundation_lab.telemetry.record import Record
 from foundation_lab.testing.expecting.expected_event import Wanted, wanted_event
+from foundation_lab.testing.expecting.whole_spans import TAKEN_ONCE, WholeSpans
 from foundation_lab.testing.following.run_until import require_seconds
 from foundation_lab.testing.formatting import describe_wanted
 from foundation_lab.units.quantities import Seconds
@@ -162,6 +163,7 @@ class Search:
         self.furthest = Beginning((None,) * len(steps))
         self._beginnings = [self.furthest]
         self._causes: dict[int, int | None] = {}
+        self._spans = WholeSpans([each.wanted for each in steps])
         self._limits = [min(each.within, rules.gap) for each in steps]
         self._has_gaps = any(limit < math.inf for limit in self._limits)
 
@@ -174,7 +176,11 @@ class Search:
         """Process the next record."""
         if self._rules.causal:
             self._causes[record.sequence] = record.cause
-        if self.settled or not any(each.wanted.matches_name(record.name) for each in self.steps):
+        named = [each.wanted for each in self.steps if each.wanted.matches_name(record.name)]
+        if self.settled or not named:
+            return
+        self._spans.see(record)
+        if all(self._spans.hides(record, wanted) for wanted in named):
             return
         if self._rules.order == "strict":
             self._take_strictly(record)
@@ -196,6 +202,8 @@ class Search:
 
     def objection(self, beginning: Beginning, place: int, record: Record) -> str:
         """Return why a record with matching fields cannot be the next step; empty if it can."""
+        if self._spans.hides(record, self.steps[place].wanted):
+            return TAKEN_ONCE
         last = beginning.last
         since = self._start if last is None else last.time
         late = record.time - since

@@ -6,8 +6,9 @@ decides nothing, the application may still have work on another clock:
 - With ``--lab-virtual``, the threads of wider fixtures are on the clock of the suite, while a test
   with `sim` or `virtual_time` has a clock of its own. The expectation then runs the suite's clock.
 - Real threads, tasks and child processes need real time. While there are any, an assertion waits
-  until its timeout, which slows only tests that fail. A refutation would slow sound tests, so it
-  waits out only a short, explicit timeout, and otherwise warns.
+  until its timeout, which slows only tests that fail. A refutation waits while the test's own
+  threads or tasks run, and fails if it has to give up before its timeout. Work that may be
+  unrelated would slow sound tests, so it gets a glance and a warning.
 - Signal timers, greenlets and threads of C libraries are invisible. If nothing is simulated, a
   short, explicit timeout is therefore waited out even without a worker. Virtual time cannot run
   gevent's greenlets, so a refutation beside an unfinished one is refused.
@@ -33,7 +34,14 @@ from foundation_lab.testing.following.real_time import (
     real_sleep,
     real_time_of,
 )
-from foundation_lab.testing.following.real_work import Origin, RealWork, Worker, greenlets, work_of
+from foundation_lab.testing.following.real_work import (
+    Origin,
+    RealWork,
+    Worker,
+    greenlets,
+    is_running,
+    work_of,
+)
 from foundation_lab.testing.following.run_until import (
     Ending,
     advance,
@@ -60,8 +68,10 @@ SHORT: Final = 2.0
 
 GLANCE: Final = {Origin.ACTION: 1.0, Origin.TEST: 0.03, Origin.ELSEWHERE: PAUSE}
 """Real seconds after which a refutation gives up if it does not wait out its timeout. What the
-action has started usually ends soon, as does a job that it has submitted to a pool. Other workers
-do not, and only get time to take a job."""
+action has started usually ends soon. Other workers do not, and only get time to take a job."""
+
+_IDLE_LOOKS: Final = 2
+"""One look sees the threads one after the other, so it may miss one waking another."""
 
 _INVISIBLE: Final = Worker("the application", Origin.ELSEWHERE)
 """Stands in for any work that `RealWork` cannot list."""
@@ -266,19 +276,21 @@ class Application:
         is_absence: Callable[[], bool],
     ) -> Iterator[float]:
         began, waited, absent_since = real_now(), 0.0, 0.0
-        may_serve = cache(may_serve_the_test)
+        idle_looks = 0
+        may_serve = cache(may_serve_the_test) if self._simulated is Simulated.SOME else None
         is_waited_out = self._is_always_waited_out(within)
         sleep = cooperative_sleep if self._sim._coroutines.clock is None else real_sleep
         while True:
             workers = self._work.workers(loop, is_for_a_condition=not self.wanted)
-            if self._simulated is Simulated.SOME:
-                workers = list(filter(may_serve, workers))
+            workers = list(filter(may_serve, workers))
+            is_idle = is_absence() and self._is_all_idle(workers, within, loop)
+            idle_looks = (idle_looks + 1) * is_idle
             if loop is not None and not (workers or is_absence()):  # a signal may wake it
                 workers = [Worker("the event loop", Origin.ELSEWHERE)]
             workers = workers or [_INVISIBLE] * is_waited_out
             if is_settled():  # asked after the look, because a thread may emit and then end
                 return
-            if not workers:
+            if not workers or idle_looks == _IDLE_LOOKS:
                 self._unfinished = []
                 if waited:
                     self.ending = Ending(
@@ -292,6 +304,8 @@ class Application:
                 limit, absent_since = current().real_wait, waited
             if waited >= min(within, limit):
                 self._give_up(workers, min(within, limit), is_whole=limit >= within)
+                if is_absence():
+                    self._refuse_to_pass(loop, limit)
                 return
             if loop is None:
                 sleep(PAUSE)
@@ -299,6 +313,16 @@ class Application:
             # Waiting for unrelated or idle threads must not change the times of a later model.
             moves_the_clock = not is_absence() and origin is not Origin.ELSEWHERE
             yield self._virtual_share(waited - before, moves_the_clock=moves_the_clock)
+
+    def _is_all_idle(self, workers: list[Worker], within: float, loop: Any) -> bool:
+        """Return whether a refutation may end early, because every worker waits for another.
+
+        A timeout that the test has chosen for real time is waited out for the invisible ones.
+        """
+        if within is not DEFAULT_WITHIN and within <= current().real_wait:
+            return False
+        is_any_running = any(is_running(worker, loop) for worker in workers)
+        return bool(self._to_be_watched(workers)) and not is_any_running
 
     def _is_always_waited_out(self, within: float) -> bool:
         """Return whether a timeout is real time, whether or not any worker is visible."""
@@ -313,6 +337,8 @@ class Application:
         if self._is_always_waited_out(within):
             return within
         allowed, origin = current().real_wait, workers[0].origin
+        if self._to_be_watched(workers):
+            return allowed
         if origin is Origin.ELSEWHERE:
             allowed = min(allowed, SHORT if self._may_be_all_real else 0.0)
         is_meant_for_real_time = (
@@ -323,6 +349,12 @@ class Application:
         if self._simulated is Simulated.NOTHING and any(each.is_in_a_pool for each in workers):
             origin = Origin.ACTION  # the action may have submitted a job to an older pool
         return since + min(allowed, GLANCE[origin])
+
+    def _to_be_watched(self, workers: list[Worker]) -> list[Worker]:
+        """Return the workers for which a refutation has to wait out its timeout in real time."""
+        if self._simulated is not Simulated.NOTHING:
+            return []
+        return [worker for worker in workers if worker.is_own]
 
     @property
     def _may_be_all_real(self) -> bool:
@@ -353,6 +385,21 @@ class Application:
                 "--lab-virtual, the wait takes no real time."
             )
         self.ending = Ending("real", (words,))
+
+    def _refuse_to_pass(self, loop: Any, waited: float) -> None:
+        """Fail a refutation that has given up while the test's own work is running."""
+        own = self._to_be_watched(self._unfinished or [])
+        workers = [worker for worker in own if is_running(worker, loop)]
+        if not workers:
+            return
+        remedy = "Run the test in virtual time, with the 'virtual_time' fixture or --lab-virtual"
+        if self._sim._coroutines.clock is not None:
+            remedy = "Start the application's threads in virtual time"
+        words = (
+            f"{_still_run(workers)} after {seconds(waited)} s of real time, the limit of "
+            f"--lab-real-wait. {remedy}, or pass a shorter 'within'."
+        )
+        self.ending = Ending("unwatched", (words,))
 
     def _doubt_after_waiting(self, workers: list[Worker]) -> Doubt:
         is_own = workers[0].origin is not Origin.ELSEWHERE

@@ -1,7 +1,8 @@
 """Collects the exceptions of background work, which are the plainest reason for a missing event.
 
 Python keeps the exception of a pool's job or of a task until some code asks for it, and pytest
-shows that of a thread only among its warnings.
+shows that of a thread only among its warnings. A failed check lists them, and a negative check that
+passed is in doubt: dead code emits no forbidden event.
 """
 
 from __future__ import annotations
@@ -13,15 +14,19 @@ import threading
 from collections import Counter
 from concurrent.futures import Future
 from contextlib import contextmanager
-from traceback import format_exception_only, walk_tb
+from traceback import format_exception_only, walk_stack, walk_tb
 from typing import TYPE_CHECKING, Any, Final
-from weakref import WeakKeyDictionary
+from weakref import WeakKeyDictionary, WeakValueDictionary
 
 from foundation_lab._user_code.own_code import is_installed_file
+from foundation_lab.errors import users_frame
 from foundation_lab.simulation.patching.patches import replaced_below_mocks
+from foundation_lab.testing import thread_origins
+from foundation_lab.testing.following.missed_events import TEST_CALLS, Doubt
+from foundation_lab.testing.vacuity.vacuous import warn_of
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Callable, Iterable, Iterator
 
     from foundation_lab.simulation.engine import Simulation
 
@@ -31,8 +36,8 @@ MOST: Final = 5
 _GET_RESULT: Final = "_Future__get_result"
 """The last step of `Future.result`. It never waits, so its wrapper is in no report of a hang."""
 
-_COLLECTED: Final[list[dict[str, str]]] = []
-"""For each open `collecting` block, who has raised each exception, by its description."""
+_COLLECTED: Final[list[_Crashes]] = []
+"""The exceptions of each open `collecting` block."""
 
 
 @contextmanager
@@ -51,7 +56,9 @@ def collecting() -> Iterator[None]:
             del future  # the exception's traceback would refer to it, in a cycle
 
     def excepthook(args: Any) -> None:
-        note(f"the thread {getattr(args.thread, 'name', None)!r}", args.exc_value)
+        is_leaked = args.thread is not None and thread_origins.earlier_test_of(args.thread)
+        who = f"the thread {getattr(args.thread, 'name', None)!r}"
+        note(who, args.exc_value, is_own=not is_leaked)
         outer_hook(args)
 
     def fail(future: Any, exception: BaseException | None) -> None:
@@ -60,18 +67,19 @@ def collecting() -> Iterator[None]:
 
     def see_log(record: logging.LogRecord) -> bool:
         if record.exc_info:
-            note("a task or a callback", record.exc_info[1])
+            note("a task or a callback", record.exc_info[1], is_own=_is_logged_by_a_running_loop())
         return True
 
     log = logging.getLogger("asyncio")
     log.addFilter(see_log)
-    _COLLECTED.append(collected.raisers)
+    _COLLECTED.append(collected)
     try:
         with replaced_below_mocks(
             [
                 (threading, "excepthook", excepthook),
                 (Future, "set_exception", fail),
                 (Future, _GET_RESULT, hand_over),
+                (Future, "exception", _Noticed(Future.exception, collected.retrieve)),
             ]
         ):
             yield
@@ -87,38 +95,121 @@ def is_collecting() -> bool:
 
 def describe_crashes(sim: Simulation) -> list[str]:
     """Return a line on each exception of background work so far."""
-    crashes = dict(_COLLECTED[-1]) if _COLLECTED else {}
-    for future in _failed_futures(sim):
+    crashes = dict(_COLLECTED[-1].raisers) if _COLLECTED else {}
+    # asyncio has no list of its futures. The search is slow, but only failures pay.
+    return _lines(crashes, _failed_futures(sim, gc.get_objects))
+
+
+def question_absence(check: str, sim: Simulation) -> None:
+    """Warn that a negative check passed beside a crash, unless the test retrieves the exception.
+
+    A test may do that after the check, so under pytest the warning waits until the test returns.
+    """
+    collected = _COLLECTED[-1] if _COLLECTED else _Crashes()
+    earlier, tasks = collected.unretrieved(), _failed_futures(sim, _all_tasks)
+    caller, _ = users_frame()
+    place = f"{caller.f_code.co_filename}:{caller.f_lineno}"
+
+    def warn(failure: object = None, *_: object) -> None:
+        left = {error: who for error, who in collected.unretrieved().items() if error in earlier}
+        lines = _lines(left, [task for task in tasks if task._log_traceback])
+        if lines and failure is None:
+            reason = f"{lines[0]}. If that is expected, catch or retrieve the exception."
+            reason += f" The check is at {place}."
+            warn_of(Doubt(reason), f"{check} may have passed only because of a crash")
+
+    if not TEST_CALLS:
+        warn()
+    elif earlier or tasks:
+        TEST_CALLS[-1].push(warn)
+
+
+def _lines(crashes: dict[str, str], futures: list[Any]) -> list[str]:
+    for future in futures:
         who = f"the task {future.get_name()!r}" if hasattr(future, "get_name") else "a future"
         crashes.setdefault(_described(future._exception), who)
     return [f"{who} raised {error}" for error, who in crashes.items()][:MOST]
 
 
 class _Crashes:
-    """The exceptions of one block, as text: an exception would keep its frames alive."""
+    """The exceptions of one block, as text: an exception would keep its frames alive.
+
+    Attributes:
+        raisers: Who has raised each exception, by its description.
+    """
 
     def __init__(self) -> None:
         self.raisers: dict[str, str] = {}
-        self._unseen: Counter[str] = Counter()
+        self._unseen: Counter[str] = Counter()  # not raised by `result()`
+        self._unretrieved: Counter[str] = Counter()  # the test's own, nor returned by `exception()`
         self._of_futures: WeakKeyDictionary[Future[Any], str] = WeakKeyDictionary()
+        self._retrieved: WeakValueDictionary[int, Future[Any]] = WeakValueDictionary()
 
-    def note(self, who: str, error: object, future: Future[Any] | None = None) -> None:
-        if isinstance(error, Exception) and len(self.raisers) < MOST:
-            text = _described(error)
-            self.raisers.setdefault(text, who)
-            self._unseen[text] += 1
-            if future is not None:
-                self._of_futures[future] = text
+    def note(
+        self, who: str, error: object, future: Future[Any] | None = None, *, is_own: bool = True
+    ) -> None:
+        if not isinstance(error, Exception) or len(self.raisers) >= MOST:
+            return
+        text = _described(error)
+        self.raisers.setdefault(text, who)
+        self._unseen[text] += 1
+        if is_own and id(future) not in self._retrieved:
+            self._unretrieved[text] += 1
+        if future is not None:
+            self._of_futures[future] = text
+
+    def retrieve(self, future: Future[Any]) -> None:
+        """Note that some code asks for the exception of a future, which may not be done yet."""
+        if id(future) not in self._retrieved:
+            self._retrieved[id(future)] = future
+            if (text := self._of_futures.get(future)) is not None:
+                self._unretrieved[text] -= 1
 
     def forget(self, future: Future[Any]) -> None:
         """Drop an exception that `result()` raises: its caller handles it, or crashes in turn."""
-        if (text := self._of_futures.pop(future, None)) is not None:
-            self._unseen[text] -= 1
-            if not self._unseen[text]:
-                self.raisers.pop(text, None)
+        if future not in self._of_futures:
+            return
+        self.retrieve(future)
+        text = self._of_futures.pop(future)
+        self._unseen[text] -= 1
+        if not self._unseen[text]:
+            self.raisers.pop(text, None)
+
+    def unretrieved(self) -> dict[str, str]:
+        """Return those of the `raisers` that belong to the test, and that no code has asked for."""
+        return {text: who for text, who in self.raisers.copy().items() if self._unretrieved[text]}
 
 
-def _failed_futures(sim: Simulation) -> list[Any]:
+class _Noticed:
+    """Reports each use of a method. A wrapper would appear in the report of a hang instead."""
+
+    def __init__(self, method: Any, notice: Callable[[Any], None]) -> None:
+        self._method, self._notice = method, notice
+
+    def __get__(self, instance: object, owner: object = None) -> Any:
+        if instance is not None:
+            self._notice(instance)
+        return self._method.__get__(instance, owner)
+
+
+def _is_logged_by_a_running_loop() -> bool:
+    """Return false for the task of an earlier test, which the garbage collector has just found."""
+    for frame, _ in walk_stack(sys._getframe()):
+        if frame.f_code.co_name == "default_exception_handler":
+            return bool(frame.f_locals["self"].is_running())
+    return False
+
+
+def _all_tasks() -> Iterable[object]:
+    """Return the tasks of all loops, also those that are done, and perhaps other objects."""
+    if sys.version_info >= (3, 14):  # asyncio's own list no longer has those that are done
+        return gc.get_objects()
+    name = "_scheduled_tasks" if sys.version_info >= (3, 12) else "_all_tasks"
+    references = getattr(sys.modules["asyncio.tasks"], name).data.copy()  # other threads add some
+    return [reference() for reference in references]
+
+
+def _failed_futures(sim: Simulation, candidates: Callable[[], Iterable[object]]) -> list[Any]:
     """Return the tasks and futures of asyncio whose exception no code has retrieved."""
     asyncio: Any = sys.modules.get("asyncio")
     if asyncio is None:
@@ -126,8 +217,9 @@ def _failed_futures(sim: Simulation) -> list[Any]:
     has_real_loops = asyncio._get_running_loop() is not None or threading.active_count() > 1
     if sim._coroutines.clock is None and not has_real_loops:
         return []
-    # asyncio has no list of tasks that have ended. The search is slow, but only failures pay.
-    futures = (thing for thing in gc.get_objects() if issubclass(type(thing), asyncio.Future))
+    futures: Iterable[Any] = (
+        thing for thing in candidates() if issubclass(type(thing), asyncio.Future)
+    )
     failed = [future for future in futures if getattr(future, "_log_traceback", False)]
     return [future for future in failed if _is_in_use(future.get_loop(), sim)]
 

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import sys
+from contextlib import ExitStack
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
 import pytest
 
 from foundation_lab.testing import thread_origins
+from foundation_lab.testing.following.missed_events import TEST_CALLS
 
 if TYPE_CHECKING:
     from collections.abc import Generator
@@ -45,9 +47,11 @@ def _expect_real_answers(fixture: str) -> None:
 def pytest_runtest_call(item: pytest.Item) -> Generator[None, None, None]:
     """Collect the exceptions of background work, which may crash before a wait begins."""
     sim = (getattr(item, "funcargs", None) or {}).get("sim")
-    if not hasattr(type(sim), "run_async"):  # a project may have another fixture of this name
-        return (yield)
-    from foundation_lab.testing.following.crashes import collecting  # noqa: PLC0415  (for a fast start)
+    with ExitStack() as until_the_end:
+        TEST_CALLS.append(until_the_end)
+        until_the_end.callback(TEST_CALLS.pop)
+        if hasattr(type(sim), "run_async"):  # a project may have another fixture of this name
+            from foundation_lab.testing.following.crashes import collecting  # noqa: PLC0415  (for a fast start)
 
-    with collecting():
+            until_the_end.enter_context(collecting())
         return (yield)

@@ -3,7 +3,13 @@
 from __future__ import annotations
 
 from enum import Enum, auto
-from typing import NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+if TYPE_CHECKING:
+    from contextlib import ExitStack
+
+TEST_CALLS: Final[list[ExitStack]] = []
+"""While pytest runs a test function, what is to be done when it returns; the innermost is last."""
 
 
 class Evidence(Enum):

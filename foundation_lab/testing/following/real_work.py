@@ -1,7 +1,7 @@
 """Lists the real threads, tasks and child processes that could still emit an event.
 
-Only observable facts are used: what exists, and who started it. There is no way to tell from
-outside whether a thread is busy or what it might emit.
+Only observable facts are used: what exists, who started it, and whether it waits for work. There is
+no way to tell from outside what a thread might emit.
 """
 
 from __future__ import annotations
@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from foundation_lab.simulation.patching.originals import TOOLS, running_thread
 from foundation_lab.testing import thread_origins
+from foundation_lab.testing.following.idle_threads import is_idle
 from foundation_lab.testing.following.run_until import running_loop
 
 if TYPE_CHECKING:
@@ -54,12 +55,19 @@ class Worker(NamedTuple):
         origin: Who started it.
         is_new: Whether it was started during this test or check.
         thread: The thread object, if it is a thread.
+        is_a_process: Whether it is a child process, whose own events do not reach the test.
     """
 
     name: str
     origin: Origin
     is_new: bool = False
     thread: threading.Thread | None = None
+    is_a_process: bool = False
+
+    @property
+    def is_own(self) -> bool:
+        """Whether it is a thread or task of the test, or works for it."""
+        return self.origin is not Origin.ELSEWHERE and not self.is_a_process
 
     @property
     def is_in_a_pool(self) -> bool:
@@ -73,6 +81,7 @@ class RealWork:
     def __init__(self, sim: Simulation) -> None:
         self._sim = sim
         self._older = {*threading.enumerate(), *_tasks(running_loop()), *child_processes()}
+        self._idle = set(filter(is_idle, real_threads(sim)))
 
     def workers(self, loop: Any = None, *, is_for_a_condition: bool = False) -> list[Worker]:
         """Return the running workers, those most likely to belong to the application first.
@@ -88,9 +97,9 @@ class RealWork:
         children = child_processes()
         is_in_real_time = self._sim._coroutines.clock is None  # virtual time waits for children
         if children - self._older - {None} and (is_in_real_time or is_for_a_condition):
-            found.append(Worker("a child process", Origin.TEST, is_new=True))
+            found.append(Worker("a child process", Origin.TEST, is_new=True, is_a_process=True))
         elif is_for_a_condition and children:
-            found.append(Worker("a child process", Origin.ELSEWHERE))
+            found.append(Worker("a child process", Origin.ELSEWHERE, is_a_process=True))
         return sorted(found, key=lambda worker: -worker.origin)
 
     def _of_thread(self, thread: threading.Thread) -> Worker:
@@ -98,8 +107,14 @@ class RealWork:
         if thread not in self._older:
             origin = Origin.TEST if is_of_a_pool(thread) else Origin.ACTION
             return Worker(name, origin, is_new=True, thread=thread)
-        origin = Origin.TEST if thread_origins.is_requested(thread) else Origin.ELSEWHERE
+        is_own = thread_origins.is_requested(thread) or self._was_given_a_job(thread)
+        origin = Origin.TEST if is_own else Origin.ELSEWHERE
         return Worker(name, origin, thread_origins.is_of_this_test(thread), thread)
+
+    def _was_given_a_job(self, thread: threading.Thread) -> bool:
+        """Return whether an older thread is busy, but was idle when the check or the test began."""
+        was_idle_in_a_pool = is_of_a_pool(thread) and thread_origins.was_idle(thread)
+        return (thread in self._idle or was_idle_in_a_pool) and not is_idle(thread)
 
     def _of_loop(self, loop: Any) -> list[Worker]:
         work = [
@@ -107,6 +122,13 @@ class RealWork:
             for part, name in work_of(loop)
         ]
         return work or [Worker("the event loop", Origin.ELSEWHERE)] * _can_be_woken(loop)
+
+
+def is_running(worker: Worker, loop: Any) -> bool:
+    """Return whether a worker can act without being woken by another; a task runs on `loop`."""
+    if worker.thread is not None:
+        return not is_idle(worker.thread)
+    return worker.is_a_process or loop is None or _can_be_woken(loop) or bool(loop._ready)
 
 
 def real_threads(sim: Simulation | None = None) -> list[threading.Thread]:

@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 
     from foundation_lab.simulation.engine import Simulation
 
-Kind = Literal["done", "deadline", "quiet", "stopped", "livelock", "wall", "real"]
+Kind = Literal["done", "deadline", "quiet", "stopped", "livelock", "wall", "real", "unwatched"]
 
 
 class Ending(NamedTuple):
@@ -38,11 +38,17 @@ class Ending(NamedTuple):
             scheduled. ``quiet``: no events are scheduled, so the condition can no longer be met.
             ``stopped``: the run was stopped. ``livelock``: the clock does not advance. ``wall``:
             the limit of real time was exceeded. ``real``: the wait for work in real time has ended.
+            ``unwatched``: it ended before the timeout, while the test's own work still ran.
         details: More lines for the failure message.
     """
 
     kind: Kind
     details: tuple[str, ...] = ()
+
+    @property
+    def is_premature(self) -> bool:
+        """Whether events could still have followed within the timeout."""
+        return self.kind in {"stopped", "livelock", "wall", "unwatched"}
 
 
 DONE = Ending("done")

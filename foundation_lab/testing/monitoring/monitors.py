@@ -19,6 +19,7 @@ from foundation_lab.testing.expecting.expected_event import Wanted, may_be_own
 from foundation_lab.testing.expecting.failure_message import compose, describe_simulation
 from foundation_lab.testing.expecting.listener import free_id
 from foundation_lab.testing.expecting.pending import attempt, gather, is_kept, keep
+from foundation_lab.testing.following.crashes import question_absence
 from foundation_lab.testing.following.missed_events import Doubt
 from foundation_lab.testing.following.real_time import LATE_IN_REAL_TIME, Stopwatch, real_time_of
 from foundation_lab.testing.formatting import record_lines
@@ -342,6 +343,8 @@ class Monitor:
             name, absent = f"'{machine}'", machine.absent()
             if not verdict.holds or machine.guard(subject, idle, machine.why_too_short(end)):
                 continue
+            if absent:
+                question_absence(name, self._sim)
             if not self._in_real_time(one, machine, verdict).holds:
                 warn_of(Doubt(LATE_IN_REAL_TIME), f"{name} may have been violated")
             elif self._period is not None and (doubt := self._period.doubt(absent)):

@@ -20,6 +20,7 @@ first use. Start with `fixtures`, then read `running`.
 
 from __future__ import annotations
 
+from foundation_lab.testing.plugin.comparisons import pytest_assertrepr_compare
 from foundation_lab.testing.plugin.fixtures import (
     bound_fixtures,
     clock,
@@ -51,6 +52,7 @@ __all__ = [
     "events",
     "pytest_addhooks",
     "pytest_addoption",
+    "pytest_assertrepr_compare",
     "pytest_collection_finish",
     "pytest_configure",
     "pytest_hide_our_frames",

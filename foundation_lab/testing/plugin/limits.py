@@ -57,23 +57,27 @@ PAUSED_LOOPS: Final = (
 )
 
 
-def describe_limits(test: object, failure: BaseException | None, *, is_unchanged: bool) -> str:
+def describe_limits(
+    test: object, failure: BaseException | None, *, is_unchanged: bool, is_far_off: bool
+) -> str:
     """Return the section of a report on the limits.
 
     Args:
         test: The test function.
         failure: Its exception.
         is_unchanged: Whether it ran with ``--lab-virtual``, and not with the fixture.
+        is_far_off: Whether it failed by more than the cost of reading a clock could explain.
     """
     used = {name for code in _functions(test, failure) for name in _names(code)}
     met = [limit for limit in Limit if limit in MET or used & NAMES.get(limit, set())]
     if not reaches_every_reference():
         met.append(Limit.TWO_CLOCKS)
+    may_be_the_cost = Limit.COMPUTING in met and not is_far_off
     if is_unchanged:
         lines = [SOME if met else NONE, *(f"  - {limit.value}" for limit in met), IN_REAL_TIME]
-        lines += [EXACT] if Limit.COMPUTING in met else []
+        lines += [EXACT] if may_be_the_cost else []
     else:
-        lines = [OF_THE_FIXTURE, *([TOO_EXACT] if Limit.COMPUTING in met else [])]
+        lines = [OF_THE_FIXTURE, *([TOO_EXACT] if may_be_the_cost else [])]
     return "\n".join([*lines, *describe_leftovers(), MANUAL])
 
 

@@ -9,9 +9,11 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
+from foundation_lab._user_code.tracebacks import chain_of, hide_our_frames
 from foundation_lab.errors import TEST_FILTERS
 from foundation_lab.testing import thread_origins
 from foundation_lab.testing.expecting.pending import Attempt, begin_attempt
+from foundation_lab.testing.plugin.comparisons import IS_FAR_OFF
 from foundation_lab.testing.plugin.doubts import Doubted
 from foundation_lab.testing.plugin.internals import why_no_rounds
 from foundation_lab.testing.plugin.long_tracebacks import put_reason_first
@@ -135,6 +137,7 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
     if _REFUSAL in item.stash:
         pytest.fail(item.stash[_REFUSAL], pytrace=False)
     TEST_FILTERS[:] = [warnings.filters]
+    item.config.stash[IS_FAR_OFF] = False
     item.stash[_ATTEMPT] = begin_attempt()
     thread_origins.begin_test(requested_fixtures(item))
     try:
@@ -183,8 +186,6 @@ def pytest_hide_our_frames(item: pytest.Item, call: pytest.CallInfo[Any]) -> Non
     """
     if call.excinfo is None or item.config.getoption("fulltrace", default=False):
         return
-    from foundation_lab._user_code.tracebacks import hide_our_frames  # noqa: PLC0415  (rarely needed)
-
     failure = call.excinfo
     if hide_our_frames(failure.value):  # the traceback may have grown since pytest read it
         call.excinfo = pytest.ExceptionInfo.from_exc_info((failure.type, failure.value, failure.tb))
@@ -250,8 +251,6 @@ def _hang(bench: Bench, error: BaseException) -> Iterator[tuple[str, str]]:
 
 def _refusals(failure: BaseException | None, report: str) -> Iterator[tuple[str, str]]:
     """Yield why a connection was refused, if a library replaced that error by its own."""
-    from foundation_lab._user_code.tracebacks import chain_of  # noqa: PLC0415  (rarely needed)
-
     for error in () if failure is None else chain_of(failure):
         if isinstance(error, ConnectionRefusedError) and "in memory" in str(error):
             if str(error) not in report:
@@ -273,9 +272,10 @@ def _limits(item: pytest.Item, failure: BaseException | None) -> Iterator[tuple[
         yield from (("threads of earlier tests", line) for line in describe_leftovers())
         return
     test = getattr(item, "function", None)
+    is_far_off = item.config.stash.get(IS_FAR_OFF, False)
     yield (
         "virtual time limitations",
-        describe_limits(test, failure, is_unchanged=is_unchanged),
+        describe_limits(test, failure, is_unchanged=is_unchanged, is_far_off=is_far_off),
     )
 
 

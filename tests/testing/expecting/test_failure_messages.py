@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from foundation_lab.simulation.engine import Simulation
+from foundation_lab.telemetry import emit
 from foundation_lab.testing import (
     assert_any,
     assert_condition,
@@ -240,7 +241,7 @@ def test_assert_any_lists_near_misses_of_each_choice(sim: Simulation) -> None:
     choices: list[Step] = [(Ping, {"text": "b"}), ("circuit_breaker.state_change", {"to": "open"})]
     message = failure_of(assert_any(sim, choices))
     assert message.startswith(
-        "none of kit.ping(text='b'), foundation.circuit_breaker.state_change(to='open') during"
+        "none of kit.ping(text='b'), circuit_breaker.state_change(to='open') during"
     )
     assert "text: expected 'b', got 'a'" in message
     assert "no event with this name occurred during the wait" in message
@@ -307,3 +308,23 @@ def test_messages_outside_pytest_have_no_command(
 ) -> None:
     monkeypatch.delenv("PYTEST_CURRENT_TEST")
     assert "rerun:" not in failure_of(assert_event(sim, Ping))
+
+
+def test_another_step_is_not_offered_as_a_correction(sim: Simulation) -> None:
+    def stop() -> None:
+        sim.telemetry.emit("ledger.stopped")
+
+    with pytest.raises(AssertionError) as alone:
+        assert_sequence(sim, ["ledger.flush.stop"], block=stop)
+    with pytest.raises(AssertionError) as with_that_step:
+        assert_sequence(sim, ["ledger.flush.stop", "ledger.stopped"], block=stop)
+    assert "did you mean" in str(alone.value)
+    assert "did you mean" not in str(with_that_step.value)
+
+
+def test_names_and_numbers_are_shown_as_the_application_wrote_them(sim: Simulation) -> None:
+    with pytest.raises(AssertionError) as failure, assert_event(sim, "cache.miss", attempt=2):
+        emit("cache.miss", attempt=1, share=0.5)
+    assert "foundation." not in str(failure.value)
+    assert "cache.miss(attempt=1, share=0.5)" in str(failure.value)
+    assert "1.0" not in str(failure.value)

@@ -29,13 +29,13 @@ def pay(*_):
 
 @pytest.fixture
 def start(wall):
-    """Return a function that starts an idle worker, which pays at a time of `wall`."""
+    """Return a function that starts a polling worker, which pays at a time of `wall`."""
 
     def start(pays_at=None, ends_at=None, module=__name__):
         jobs = queue.Queue()
 
         def serve():
-            while job := jobs.get():
+            while job := jobs.get(timeout=500):
                 job()
                 jobs.task_done()
 
@@ -112,10 +112,7 @@ def test_refutation_fails_at_a_late_event(origin, start):
 @pytest.mark.parametrize(
     ("origin", "options", "waited"),
     [
-        ("action", {}, 1),
-        ("action", {"within": 11}, 1),
         ("action", {"within": 0}, 0),
-        ("test", {}, 0.03),
         ("elsewhere", {}, 0.002),
         ("elsewhere", {"within": 3}, 0.002),
     ],
@@ -135,21 +132,53 @@ def test_warning_is_raised_only_by_name_and_for_own_threads(origin, category, is
     with expected(VacuousWait), warnings.catch_warnings():
         warnings.resetwarnings()
         warnings.simplefilter("error", category)
-        with beside(origin, start, refutation()):
+        with beside(origin, start, refutation_in_virtual_time):
             pass
 
 
-def test_refutation_ends_quietly_with_the_last_thread(start, wall, recwarn):
-    with beside("action", start, refutation(), ends_at=0.5):
+@contextmanager
+def refutation_in_virtual_time():
+    with testing.virtual_time(Simulation()) as sim:
+        check = testing.refute_event(sim, EVENT, block=lambda: threading.Timer(1, int).start())
+    yield check
+
+
+@pytest.mark.parametrize(("options", "ends_at"), [({}, 0.5), ({"within": 30}, 9)])
+def test_refutation_ends_quietly_with_the_last_thread(options, ends_at, start, wall, recwarn):
+    with beside("action", start, refutation(**options), ends_at=ends_at):
         pass
-    assert wall.now == pytest.approx(0.5, abs=0.01)
+    assert wall.now == pytest.approx(ends_at, abs=0.01)
     assert not recwarn
 
 
-def test_worker_of_a_pool_gets_a_second(wall):
-    with ThreadPoolExecutor() as pool, pytest.warns(VacuousWait), refutation()():
-        pool.submit(int)
-    assert wall.now == pytest.approx(1, abs=0.01)
+def count(**options):
+    return lambda: testing.assert_count(Simulation(), EVENT, at_most=0, **options)
+
+
+@pytest.mark.parametrize("check", [refutation, count])
+@pytest.mark.parametrize("origin", ["action", "test"])
+class TestBesideOwnWork:
+    def test_default_timeout_is_waited_out(self, check, origin, start, wall, recwarn):
+        with beside(origin, start, check()):
+            pass
+        assert wall.now == pytest.approx(5, abs=0.01)
+        assert not recwarn
+
+    @pytest.mark.parametrize("options", [{}, {"within": 10}, {"within": 30}])
+    def test_late_event_fails_any_timeout(self, check, origin, options, start, wall):
+        with pytest.raises(AssertionError), beside(origin, start, check(**options), pays_at=4):
+            pass
+        assert wall.now == pytest.approx(4, abs=0.01)
+
+    @pytest.mark.parametrize("real_wait", [10, 3, 0])
+    def test_timeout_beyond_the_limit_fails(self, check, origin, real_wait, start, wall):
+        with (
+            testing.settings(real_wait=real_wait),
+            pytest.raises(AssertionError, match="virtual time"),
+            beside(origin, start, check(within=real_wait + 1)),
+        ):
+            pass
+        assert wall.now == pytest.approx(real_wait, abs=0.01)
 
 
 @pytest.mark.parametrize("origin", ORIGINS)
@@ -197,9 +226,8 @@ def test_repeated_test_waits_unless_it_takes_the_simulation(pytester, wall, fixt
 
 def test_exact_count_waits_for_its_events_and_then_like_a_refutation(start, wall):
     start(pays_at=3)
-    with pytest.warns(VacuousWait):
-        testing.assert_count(Simulation(), EVENT, exactly=1, block=int)
-    assert wall.now == pytest.approx(3.03, abs=0.01)
+    testing.assert_count(Simulation(), EVENT, exactly=1, block=int)
+    assert wall.now == pytest.approx(5, abs=0.01)
 
 
 @pytest.mark.parametrize("module", ["pytest_timeout", "ipykernel.iostream", None])

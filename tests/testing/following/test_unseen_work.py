@@ -82,14 +82,21 @@ def test_check_in_a_coroutine_of_a_real_loop_warns_if_work_waits_there(check, st
     asyncio.run(test())
 
 
-@pytest.mark.parametrize("check", CHECKS)
+def refused():
+    return pytest.raises(AssertionError, match=r"the thread .* still runs after .* virtual time")
+
+
+def doubted():
+    return pytest.warns(VacuousWait, match=r"the thread .* still runs")
+
+
+@pytest.mark.parametrize(
+    ("check", "expected"),
+    [(refutation, refused), (upper_count, refused), (capture, doubted), (monitor, doubted)],
+)
 @pytest.mark.parametrize("block", [nullcontext, testing.virtual_time])
-def test_check_beside_a_loop_in_another_thread_warns(check, block):
-    with (
-        application_in_a_thread(),
-        block(Simulation()) as sim,
-        pytest.warns(VacuousWait, match=r"the thread .* still runs"),
-    ):
+def test_check_beside_a_loop_in_another_thread_does_not_just_pass(check, expected, block):
+    with application_in_a_thread(), block(Simulation()) as sim, expected():
         check(sim)
 
 
@@ -114,11 +121,11 @@ def test_checks_that_need_no_time_of_the_application_are_quiet(sim, recwarn):
     assert not recwarn
 
 
-def test_timer_that_the_test_started_before_the_check_warns(sim):
+def test_timer_that_the_test_started_before_the_check_fails_it(sim):
     timer = threading.Timer(500, telemetry.emit, [EVENT])
     timer.start()
     try:
-        with pytest.warns(VacuousWait, match="still runs in real time"):
+        with refused():
             refutation(sim)
     finally:
         timer.cancel()
@@ -173,13 +180,13 @@ def test_wait_sees_an_entry_expire_although_nothing_is_scheduled(block):
     assert sim.now == pytest.approx(60, abs=0.2)
 
 
-def test_busy_worker_of_a_pool_warns(sim):
+def test_busy_worker_of_a_pool_fails_the_check(sim):
     began, stop = threading.Event(), threading.Event()
     with ThreadPoolExecutor(1) as pool:
         pool.submit(lambda: (began.set(), stop.wait(500)))
         began.wait()
         try:
-            with pytest.warns(VacuousWait, match="still runs in real time"):
+            with refused():
                 refutation(sim)
         finally:
             stop.set()
@@ -207,10 +214,10 @@ def test_predicate_on_the_clock_is_asked_at_each_thousandth_of_its_timeout():
     assert sim.now == pytest.approx(0.003)
 
 
-def test_short_count_beside_another_loop_may_have_missed_events(sim):
+def test_short_count_beside_another_loop_fails_beyond_the_limit(sim):
     with (
         application_in_a_thread(),
-        pytest.warns(VacuousWait, match="may have missed"),
+        refused(),
         testing.assert_count(sim, EVENT, exactly=1, within=0.5),
     ):
         sim.telemetry.emit(EVENT)
@@ -339,7 +346,7 @@ def test_test_whose_application_is_elsewhere_stays_off_the_clock_of_the_suite(py
             pass
 
         def test_with_the_real_worker(jobs, refute_event):
-            with refute_event("shop.paid"):
+            with testing.settings(real_wait=60), refute_event("shop.paid"):
                 jobs.put("letter")
                 jobs.join()
 
