@@ -9,7 +9,7 @@ from traceback import walk_stack
 from typing import TYPE_CHECKING, Final
 from weakref import WeakKeyDictionary, WeakSet
 
-from foundation_lab.testing.following.idle_threads import is_between_jobs
+from foundation_lab.testing.idle_threads import is_between_jobs
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator

@@ -3,7 +3,6 @@
 - `run_until`: runs the simulation that is being watched.
 - `application`: decides whether a check must also wait on another clock.
 - `real_work`: lists the real threads, tasks and processes that could still emit events.
-- `idle_threads`: which of those threads only wait for work.
 - `real_time`: timestamps their events in real time.
 - `preexisting_threads`: keeps a test of a real application off the suite's virtual clock.
 - `missed_events`: the reasons why a passing check may have missed events.

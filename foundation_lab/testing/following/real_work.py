@@ -17,8 +17,8 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from foundation_lab.simulation.patching.originals import TOOLS, running_thread
 from foundation_lab.testing import thread_origins
-from foundation_lab.testing.following.idle_threads import is_idle
 from foundation_lab.testing.following.run_until import running_loop
+from foundation_lab.testing.idle_threads import is_idle
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
