@@ -4,5 +4,6 @@ Start with `expectations`, which defines the public functions.
 
 - `block`: the base class of the context managers that they return.
 - `expected_event`: matches events.
+- `whole_spans`: takes each span once in counts and sequences.
 - `failure_message`: explains a failure.
 """

@@ -11,7 +11,6 @@ from foundation_lab.testing.configuration import DEFAULT_WITHIN
 from foundation_lab.testing.expecting.listener import Listener
 from foundation_lab.testing.expecting.pending import begin_to_wait, stop_waiting
 from foundation_lab.testing.following.application import PAUSE
-from foundation_lab.testing.following.crashes import question_absence
 from foundation_lab.testing.following.instant_hooks import Window
 from foundation_lab.testing.following.real_time import real_time_of
 from foundation_lab.testing.following.run_until import (
@@ -35,6 +34,7 @@ from foundation_lab.testing.following.run_until import (
 from foundation_lab.testing.formatting import seconds
 from foundation_lab.testing.past_events import now_in_test
 from foundation_lab.testing.vacuity.activity import doubt_about_result
+from foundation_lab.testing.vacuity.dead_work import question_absence
 from foundation_lab.testing.vacuity.repairs.repair import Call
 from foundation_lab.testing.vacuity.vacuous import warn_of
 

@@ -25,11 +25,11 @@ from foundation_lab.testing.expecting.history import Mark
 from foundation_lab.testing.expecting.listener import Listener
 from foundation_lab.testing.expecting.pending import is_kept
 from foundation_lab.testing.expecting.whole_spans import TAKEN_ONCE, WholeSpans
-from foundation_lab.testing.following.crashes import question_absence
 from foundation_lab.testing.following.real_time import Stopwatch, real_time_of
 from foundation_lab.testing.following.run_until import Ending
 from foundation_lab.testing.formatting import describe_record, record_lines
 from foundation_lab.testing.past_events import now_in_test
+from foundation_lab.testing.vacuity.dead_work import question_absence
 from foundation_lab.testing.vacuity.repairs.repair import Call
 from foundation_lab.testing.vacuity.repairs.search import mistake_in
 from foundation_lab.testing.vacuity.subject import Subject

@@ -9,5 +9,5 @@
 - `stopped_threads`: whether a check depends on a thread that ended with an earlier test.
 - `queued_jobs`: whether a check ended before a worker took its job.
 - `clock_polling`: rechecks a condition that time alone can make true.
-- `crashes`: collects exceptions from background work, and doubts negative checks beside them.
+- `crashes`: collects exceptions from background work.
 """

@@ -1,8 +1,7 @@
 """Collects the exceptions of background work, which are the plainest reason for a missing event.
 
 Python keeps the exception of a pool's job or of a task until some code asks for it, and pytest
-shows that of a thread only among its warnings. A failed check lists them, and a negative check that
-passed is in doubt: dead code emits no forbidden event.
+shows that of a thread only among its warnings.
 """
 
 from __future__ import annotations
@@ -19,11 +18,8 @@ from typing import TYPE_CHECKING, Any, Final
 from weakref import WeakKeyDictionary, WeakValueDictionary
 
 from foundation_lab._user_code.own_code import is_installed_file
-from foundation_lab.errors import users_frame
 from foundation_lab.simulation.patching.patches import replaced_below_mocks
 from foundation_lab.testing import thread_origins
-from foundation_lab.testing.following.missed_events import TEST_CALLS, Doubt
-from foundation_lab.testing.vacuity.vacuous import warn_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator
@@ -100,28 +96,19 @@ def describe_crashes(sim: Simulation) -> list[str]:
     return _lines(crashes, _failed_futures(sim, gc.get_objects))
 
 
-def question_absence(check: str, sim: Simulation) -> None:
-    """Warn that a negative check passed beside a crash, unless the test retrieves the exception.
+class Unretrieved:
+    """The exceptions of the test's background work so far, until some code asks for them."""
 
-    A test may do that after the check, so under pytest the warning waits until the test returns.
-    """
-    collected = _COLLECTED[-1] if _COLLECTED else _Crashes()
-    earlier, tasks = collected.unretrieved(), _failed_futures(sim, _all_tasks)
-    caller, _ = users_frame()
-    place = f"{caller.f_code.co_filename}:{caller.f_lineno}"
+    def __init__(self, sim: Simulation) -> None:
+        self._collected = _COLLECTED[-1] if _COLLECTED else _Crashes()
+        self._errors = set(self._collected.unretrieved())
+        self._tasks = _failed_futures(sim, _all_tasks)
 
-    def warn(failure: object = None, *_: object) -> None:
-        left = {error: who for error, who in collected.unretrieved().items() if error in earlier}
-        lines = _lines(left, [task for task in tasks if task._log_traceback])
-        if lines and failure is None:
-            reason = f"{lines[0]}. If that is expected, catch or retrieve the exception."
-            reason += f" The check is at {place}."
-            warn_of(Doubt(reason), f"{check} may have passed only because of a crash")
-
-    if not TEST_CALLS:
-        warn()
-    elif earlier or tasks:
-        TEST_CALLS[-1].push(warn)
+    def lines(self) -> list[str]:
+        """Return a line on each of them that is still unretrieved."""
+        unretrieved = self._collected.unretrieved()
+        left = {error: who for error, who in unretrieved.items() if error in self._errors}
+        return _lines(left, [task for task in self._tasks if task._log_traceback])
 
 
 def _lines(crashes: dict[str, str], futures: list[Any]) -> list[str]:
@@ -141,7 +128,7 @@ class _Crashes:
     def __init__(self) -> None:
         self.raisers: dict[str, str] = {}
         self._unseen: Counter[str] = Counter()  # not raised by `result()`
-        self._unretrieved: Counter[str] = Counter()  # the test's own, nor returned by `exception()`
+        self._unretrieved: Counter[str] = Counter()  # nor asked for with `exception()`
         self._of_futures: WeakKeyDictionary[Future[Any], str] = WeakKeyDictionary()
         self._retrieved: WeakValueDictionary[int, Future[Any]] = WeakValueDictionary()
 

@@ -19,7 +19,6 @@ from foundation_lab.testing.expecting.expected_event import Wanted, may_be_own
 from foundation_lab.testing.expecting.failure_message import compose, describe_simulation
 from foundation_lab.testing.expecting.listener import free_id
 from foundation_lab.testing.expecting.pending import attempt, gather, is_kept, keep
-from foundation_lab.testing.following.crashes import question_absence
 from foundation_lab.testing.following.missed_events import Doubt
 from foundation_lab.testing.following.real_time import LATE_IN_REAL_TIME, Stopwatch, real_time_of
 from foundation_lab.testing.formatting import record_lines
@@ -29,6 +28,7 @@ from foundation_lab.testing.monitoring.message_history import Traffic, message_h
 from foundation_lab.testing.monitoring.properties import as_property
 from foundation_lab.testing.past_events import now_in_test, timed_in_test
 from foundation_lab.testing.vacuity.activity import Period, warn_of_stopped_threads, why_too_early
+from foundation_lab.testing.vacuity.dead_work import question_absence
 from foundation_lab.testing.vacuity.subject import Subject
 from foundation_lab.testing.vacuity.vacuous import VacuousWait, warn_of, warn_of_vacuous_check
 from foundation_lab.units.quantities import seconds as length_of_time

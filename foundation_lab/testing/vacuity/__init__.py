@@ -7,4 +7,5 @@ Start with `guard`.
 - `emitted_literals`: finds the event names in the loaded code, which are no typos.
 - `repairs`: decides whether an event that occurred would have matched a slightly different filter.
 - `activity`: decides whether the simulation actually ran.
+- `dead_work`: doubts a negative check beside a thread or task that has crashed.
 """

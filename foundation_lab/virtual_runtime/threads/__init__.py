@@ -8,4 +8,5 @@ Start with `patching`, then read `scheduler` and `body`.
 - `reachability`: finds the objects that only frozen threads keep alive.
 - `preexisting_locks`: handles locks that were created before virtual time began.
 - `simple_queue`: handles the C implementation of `queue.SimpleQueue`.
+- `signal_masks`: keeps the signals that one thread blocks from affecting the others.
 """
