@@ -123,7 +123,7 @@ def test_shipped_model_function_runs_by_name_and_gives_each_paid_order_a_courier
     run = lab.run("food_delivery", until=10, overrides={"dispatchers": 6})
     assert run.parameters["dispatchers"] == 6
     assert set(run.requests["service"]) == {"orders", "menus"}
-    jobs, tenders = run.work("messages"), run.sessions
+    jobs, tenders = run.work("messages").drop_nulls("sequence"), run.sessions
     assert len(jobs) == len(tenders) > 20
     assert sorted(jobs["time"]) == sorted(tenders["time"])
 

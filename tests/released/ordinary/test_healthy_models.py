@@ -2,6 +2,7 @@
 
 import re
 
+import polars as pl
 import pytest
 
 from foundation_lab import lab
@@ -11,11 +12,11 @@ MODELS = {model.__name__: model for model in LENGTHS}
 
 RELEASED = {
     "plain": {"started": 243, "finished": 243, "p50": 0.071999, "max": 0.939578},
-    "rising_load": {"started": 308, "finished": 304, "p50": 0.339142, "max": 4.69789},
+    "rising_load": {"started": 308, "finished": 304},
     "office_hours": {"started": 311, "finished": 311, "p50": 130.723, "max": 1879.16},
     "low_traffic": {"started": 19, "finished": 19, "p50": 1.15133, "max": 13.1524},
     "bursts": {"started": 522, "finished": 522, "p50": 1.3278, "max": 6.4014},
-    "busy_workers": {"started": 235, "finished": 231, "p50": 1.45569, "max": 8.56747},
+    "busy_workers": {"started": 235, "finished": 231},
     "votes": {"started": 24, "finished": 24, "p50": 0.0431919, "max": 0.106475},
     "nightly_batch": {"started": 200, "finished": 200, "p50": 35.1929, "max": 81.7502},
     "cron_beside_a_website": {"started": 312, "finished": 312, "p50": 0.597712, "max": 3.01891},
@@ -23,8 +24,8 @@ RELEASED = {
     "exports": {"started": 182, "finished": 180},
     "backup": {"started": 71, "finished": 70},
     "first_retry_after_a_long_backoff": {"started": 179, "finished": 176},
-    "streamed_answers": {"started": 193, "finished": 182, "p50": 3.67222, "max": 78.2984},
-    "long_polling": {"started": 275, "finished": 245, "p50": 25.3417, "max": 30},
+    "streamed_answers": {"started": 193, "finished": 182},
+    "long_polling": {"started": 275, "finished": 245},
     "delayed_reminders": {"started": 154, "finished": 154, "p50": 0.0648836, "max": 0.41608},
     "gathered_exceptions": {"started": 19, "finished": 17, "p50": 1, "max": 1},
     "task_that_is_awaited_later": {"started": 19, "finished": 17, "p50": 1, "max": 1},
@@ -39,9 +40,9 @@ LONG_ENOUGH = {"websockets": "30m", "manual_reviews": "72h"}
 TRUE_CAUTIONS = {
     "exports": "succeeded only after the end",
     "backup": "succeeded only after the end",
-    "streamed_answers": "cut off by the end",
-    "long_polling": "cut off by the end|succeeded only after the end",
-    "delayed_reminders": "cut off by the end",
+    "streamed_answers": "succeeded only after the end",
+    "long_polling": "succeeded only after the end",
+    "delayed_reminders": "succeeded only after the end",
     "websockets": "succeeded only after the end",
 }
 
@@ -69,19 +70,27 @@ def test_healthy_model_passes_and_keeps_its_values(name):
 
 
 @pytest.mark.parametrize("name", LONG_ENOUGH)
-def test_jobs_that_outlast_two_further_run_lengths_are_stuck_unless_a_backend_serves_them(name):
+def test_model_with_very_long_jobs_passes_in_a_longer_run(name):
+    checked_gate(name, seeds=[1])
+
+
+FOLLOWED = {"rising_load": 1.2, "busy_workers": 2, "streamed_answers": 3, "long_polling": 2}
+"""By how much a run must be prolonged for all of its work to end."""
+
+
+@pytest.mark.parametrize(("name", "factor"), [*FOLLOWED.items(), *dict.fromkeys(LONG_ENOUGH, 30).items()])
+def test_open_work_has_the_latency_that_a_longer_run_shows(name, factor):
     model = MODELS[name]
     results = lab.sweep(model, seeds=[1], until=LENGTHS[model], workers=0)
     assert_released(name, results)
 
     length = results.recording(0).horizon[1]
     longer = model(seed=1)
-    longer.run(until=3 * length)
-    ended = (longer.recording.requests["start"] < length).sum()
-    left, total = RELEASED[name]["started"] - ended, results.runs[0].finished[0].total
-    assert left > 0
-    assert (total.stuck, total.unknown) == ((0, left) if name == "websockets" else (left, 0))
-    checked_gate(name, seeds=[1])
+    longer.run(until=factor * length)
+    durations = longer.recording.requests.filter(pl.col("start") < length)["duration"]
+    assert len(durations) == RELEASED[name]["started"]
+    truth = 1, durations.median(), durations.max()
+    assert results.frame.select("success", "p50", "max").row(0) == pytest.approx(truth, rel=0.01)
 
 
 @pytest.mark.trials
