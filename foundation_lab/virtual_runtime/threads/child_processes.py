@@ -7,6 +7,7 @@ import multiprocessing.connection
 import multiprocessing.process
 import multiprocessing.util
 import os
+import stat
 import sys
 import weakref
 from collections.abc import Callable, Iterator
@@ -47,6 +48,7 @@ def process_patches() -> Iterator[Patch]:
         yield from windows.patches()
     if hasattr(os, "waitid"):
         yield cooperative(os, "waitpid", _waitpid)
+        yield cooperative(os, "fdopen", _open_a_descriptor)
         yield cooperative(multiprocessing.connection.Connection, "_recv_bytes", _receive)
     for cls in (SemLock, Lock, RLock, Condition):
         replace = partial(_cooperative_acquire, is_exclusive=cls is not SemLock)
@@ -102,11 +104,18 @@ def _start(waits: Waits, real: Any, child: Any, *args: Any, **options: Any) -> N
         waits.poller.add(watch)
     if isinstance(child, Popen):
         for stream in (child.stdout, child.stderr):
-            _read_cooperatively(stream)
+            _read_cooperatively(stream, is_outside=True)
 
 
-def _read_cooperatively(stream: Any) -> None:
-    """Let other virtual threads run while one waits for the output of a process."""
+def _open_a_descriptor(_waits: Waits, real: Any, *args: Any, **options: Any) -> Any:
+    stream = real(*args, **options)
+    if isinstance(stream, io.IOBase) and stat.S_ISFIFO(os.fstat(stream.fileno()).st_mode):
+        _read_cooperatively(stream, is_outside=False)
+    return stream
+
+
+def _read_cooperatively(stream: Any, *, is_outside: bool) -> None:
+    """Let other virtual threads run while one waits for a pipe; see `Waits.for_files`."""
     raw: Any = getattr(getattr(stream, "buffer", stream), "raw", stream)
     if type(raw) is not io.FileIO:
         return
@@ -115,7 +124,7 @@ def _read_cooperatively(stream: Any) -> None:
     def when_ready(read: Any, *args: Any) -> Any:
         waits, file = Waits.active, known().fileno()
         if waits is not None and waits.can_block():
-            _wait_for_output(waits, file)
+            _wait_for_output(waits, file, is_outside=is_outside)
         return read(known(), *args)
 
     vars(raw).update(
@@ -125,11 +134,11 @@ def _read_cooperatively(stream: Any) -> None:
     )
 
 
-def _wait_for_output(waits: Waits, file: int) -> None:
+def _wait_for_output(waits: Waits, file: int, *, is_outside: bool) -> None:
     if sys.platform == "win32":
         waits.for_files(partial(windows.has_output, file), (), None, is_outside=True)
     elif os.get_blocking(file):
-        waits.for_files(partial(is_ready, file), [file], None, is_outside=True)
+        waits.for_files(partial(is_ready, file), [file], None, is_outside=is_outside)
 
 
 def _has_exit_code(child: Any) -> bool:

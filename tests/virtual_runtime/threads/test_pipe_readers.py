@@ -1,0 +1,42 @@
+"""A daemon that reads a pipe through a file object lets others run, and outlives its test."""
+
+import pytest
+
+from tests.testing.inner import run_pytest
+
+pytest_plugins = ["pytester"]
+
+ECHO = """
+import functools, os, queue, threading, pytest
+
+@functools.cache
+def echo():
+    reading, writing = os.pipe()
+    lines, file = queue.Queue(), os.fdopen(reading, {mode!r})
+
+    def serve():
+        with file:
+            for line in file:
+                lines.put(len(line))
+
+    thread = threading.Thread(target=serve, daemon=True)
+    thread.start()
+    return writing, lines, thread
+
+@pytest.mark.parametrize("length", [2, 3, 4])
+def test_echo(length, {fixture}):
+    writing, lines, thread = echo()
+    os.write(writing, b"x" * (length - 1) + b"\\n")
+    assert lines.get(timeout=5) == length
+    if length == 4:
+        os.close(writing)
+        thread.join()
+"""
+
+
+@pytest.mark.skipif("sys.platform == 'win32'", reason="its pipes cannot be polled like sockets")
+@pytest.mark.parametrize("mode", ["rb", "r"])
+@pytest.mark.parametrize(("fixture", "options"), [("virtual_time", []), ("", ["--lab-virtual"])])
+def test_reader_serves_later_tests(pytester, mode, fixture, options):
+    pytester.makepyfile(ECHO.format(mode=mode, fixture=fixture))
+    run_pytest(pytester, *options).assert_outcomes(passed=3)
