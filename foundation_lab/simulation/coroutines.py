@@ -57,6 +57,7 @@ class Coroutines:
         poller: The poller of real files; ``None`` until it is needed.
         loops_are_blocked: Whether a coroutine is in a blocking call; see `block_the_loop`.
         ended_tasks: Names of the tasks that were left at the end of the last `run`, and cancelled.
+        has_failed_jobs: Whether a function has raised in the default executor of a loop.
     """
 
     def __init__(self, sim: Simulation) -> None:
@@ -68,6 +69,7 @@ class Coroutines:
         self.poller: Poller | None = None
         self.loops_are_blocked = False
         self.ended_tasks: tuple[str, ...] = ()
+        self.has_failed_jobs = False
 
     def event_loop(self, options: dict[str, Any]) -> VirtualLoop:
         """Return the event loop; see `Simulation.event_loop`."""

@@ -125,4 +125,4 @@ def paused_suite(sim: Simulation) -> VirtualSession | None:
 
 def earlier_test_of(thread: threading.Thread) -> str | None:
     """Return the earlier test that left a thread behind, if one did."""
-    return None if is_of_this_test(thread) else _TESTS.get(thread)
+    return None if is_of_this_test(thread) or thread in _FIXTURES else _TESTS.get(thread)

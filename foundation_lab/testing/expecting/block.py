@@ -48,6 +48,7 @@ if TYPE_CHECKING:
     from foundation_lab.telemetry.record import Record
     from foundation_lab.testing.expecting.expected_event import Wanted
     from foundation_lab.testing.expecting.history import Mark
+    from foundation_lab.testing.following.missed_events import Doubt
 
 
 class Expectation(Listener):
@@ -406,6 +407,9 @@ class Expectation(Listener):
         if doubt := doubt_about_result(self._sim, self.result):
             headline += f"\n{doubt.reason}"
         return super()._failure(headline + newline + details)
+
+    def _doubt_of_a_failure(self) -> Doubt | None:
+        return super()._doubt_of_a_failure() if self._decisive is None else None
 
     def _raise_unseen(self) -> None:
         """Raise the exception of the block's task, unless it was retrieved already."""

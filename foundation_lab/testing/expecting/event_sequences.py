@@ -156,12 +156,12 @@ class SequenceExpectation(Expectation):
 
     def _progress(self) -> list[str]:
         taken = self._search.furthest.taken
-        return [
-            "so far:",
-            *(
-                f"  {number}. missing: {step}"
-                if record is None
-                else f"  {number}. {describe_record(record)}"
-                for number, (step, record) in enumerate(zip(self._steps, taken, strict=True), 1)
-            ),
-        ]
+        lines, state = ["so far:"], "missing"
+        for number, (step, record) in enumerate(zip(self._steps, taken, strict=True), 1):
+            if record is not None:
+                lines.append(f"  {number}. {describe_record(record)}")
+                continue
+            lines.append(f"  {number}. {state}: {step}")
+            if self.order != "none":
+                state = "not reached"
+        return lines

@@ -187,9 +187,13 @@ class Listener:
         """Return the error of a failed check, which begins with what the code did."""
         headline, *details = message.split("\n")
         causes = [*crashes.describe_crashes(self._sim), *unstarted_calls(self._sim)]
-        doubt = self._application.doubt_of_a_failure(blocks_its_loop=self._blocks_its_loop)
+        doubt = self._doubt_of_a_failure()
         reasons = [self._stray] if self._stray else [doubt.reason] if doubt else []
         return AssertionError("\n".join([headline, *causes, *reasons, *details]))
+
+    def _doubt_of_a_failure(self) -> Doubt | None:
+        """Return why the check may have missed the event that it failed for."""
+        return self._application.doubt_of_a_failure(blocks_its_loop=self._blocks_its_loop)
 
     def _warn_of_a_stray_event(self) -> None:
         # A worker that was idle has served this test. Its leak must not fail it in strict mode.

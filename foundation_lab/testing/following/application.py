@@ -291,7 +291,7 @@ class Application:
             if is_settled():  # asked after the look, because a thread may emit and then end
                 return
             if not workers or idle_looks == _IDLE_LOOKS:
-                self._unfinished = []
+                self._unfinished = [worker for worker in workers if worker.is_a_process]
                 if waited:
                     self.ending = Ending(
                         "real", ("the application ran in real time and has no work left",)
@@ -302,7 +302,7 @@ class Application:
                 limit = self._limit_of_a_refutation(within, workers, absent_since)
             else:
                 limit, absent_since = current().real_wait, waited
-            if waited >= min(within, limit):
+            if waited >= min(within, limit) and not idle_looks:
                 self._give_up(workers, min(within, limit), is_whole=limit >= within)
                 if is_absence():
                     self._refuse_to_pass(loop, limit)
@@ -319,10 +319,12 @@ class Application:
 
         A timeout that the test has chosen for real time is waited out for the invisible ones.
         """
-        if within is not DEFAULT_WITHIN and within <= current().real_wait:
+        longest = current().real_wait if self._to_be_watched(workers) else SHORT
+        if within is not DEFAULT_WITHIN and within <= longest:
             return False
-        is_any_running = any(is_running(worker, loop) for worker in workers)
-        return bool(self._to_be_watched(workers)) and not is_any_running
+        if self._simulated is not Simulated.NOTHING or all(one.is_a_process for one in workers):
+            return False
+        return not any(is_running(worker, loop) for worker in workers)
 
     def _is_always_waited_out(self, within: float) -> bool:
         """Return whether a timeout is real time, whether or not any worker is visible."""

@@ -76,6 +76,8 @@ def collecting() -> Iterator[None]:
                 (Future, "set_exception", fail),
                 (Future, _GET_RESULT, hand_over),
                 (Future, "exception", _Noticed(Future.exception, collected.retrieve)),
+                # After its first failure, `Executor.map` cancels the other jobs.
+                (Future, "cancel", _Noticed(Future.cancel, collected.retrieve)),
             ]
         ):
             yield
@@ -101,14 +103,23 @@ class Unretrieved:
 
     def __init__(self, sim: Simulation) -> None:
         self._collected = _COLLECTED[-1] if _COLLECTED else _Crashes()
+        self._has_failed_jobs = bool(self._collected.raisers) or sim._coroutines.has_failed_jobs
         self._errors = set(self._collected.unretrieved())
-        self._tasks = _failed_futures(sim, _all_tasks)
+        self._tasks = _failed_futures(sim, self._likely_futures)
 
     def lines(self) -> list[str]:
         """Return a line on each of them that is still unretrieved."""
         unretrieved = self._collected.unretrieved()
         left = {error: who for error, who in unretrieved.items() if error in self._errors}
         return _lines(left, [task for task in self._tasks if task._log_traceback])
+
+    def _likely_futures(self) -> Iterable[object]:
+        """Search the heap for the futures of `gather` and of executors only if work has failed."""
+        tasks = list(_all_tasks())
+        errors = (task._exception for task in tasks if _is_a_future(task))
+        if self._has_failed_jobs or any(error is not None for error in errors):
+            return gc.get_objects()
+        return tasks
 
 
 def _lines(crashes: dict[str, str], futures: list[Any]) -> list[str]:
@@ -187,7 +198,7 @@ def _is_logged_by_a_running_loop() -> bool:
     return False
 
 
-def _all_tasks() -> Iterable[object]:
+def _all_tasks() -> Iterable[Any]:
     """Return the tasks of all loops, also those that are done, and perhaps other objects."""
     if sys.version_info >= (3, 14):  # asyncio's own list no longer has those that are done
         return gc.get_objects()
@@ -204,11 +215,13 @@ def _failed_futures(sim: Simulation, candidates: Callable[[], Iterable[object]])
     has_real_loops = asyncio._get_running_loop() is not None or threading.active_count() > 1
     if sim._coroutines.clock is None and not has_real_loops:
         return []
-    futures: Iterable[Any] = (
-        thing for thing in candidates() if issubclass(type(thing), asyncio.Future)
-    )
+    futures: Iterable[Any] = filter(_is_a_future, candidates())
     failed = [future for future in futures if getattr(future, "_log_traceback", False)]
     return [future for future in failed if _is_in_use(future.get_loop(), sim)]
+
+
+def _is_a_future(thing: object) -> bool:
+    return issubclass(type(thing), sys.modules["asyncio"].Future)
 
 
 def _is_in_use(loop: Any, sim: Simulation) -> bool:

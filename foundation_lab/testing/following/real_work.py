@@ -125,10 +125,12 @@ class RealWork:
 
 
 def is_running(worker: Worker, loop: Any) -> bool:
-    """Return whether a worker can act without being woken by another; a task runs on `loop`."""
+    """Return whether a thread or task can act without being woken; a task runs on `loop`."""
     if worker.thread is not None:
         return not is_idle(worker.thread)
-    return worker.is_a_process or loop is None or _can_be_woken(loop) or bool(loop._ready)
+    if worker.is_a_process:  # it acts through a thread or a loop that reads its output
+        return False
+    return loop is None or _can_be_woken(loop) or bool(loop._ready)
 
 
 def real_threads(sim: Simulation | None = None) -> list[threading.Thread]:

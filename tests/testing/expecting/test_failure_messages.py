@@ -184,7 +184,7 @@ def test_a_failed_sequence_shows_its_progress(sim: Simulation) -> None:
         "so far:\n"
         "  1. #1 t=2 kit.ping(text='a', tags=()) by says\n"
         "  2. missing: kit.ping(text='b')\n"
-        "  3. missing: kit.ping()\n"
+        "  3. not reached: kit.ping()\n"
         "closest of 1 with this name:\n"
         "  #2 t=3 kit.ping\n"
         "      text: expected 'b', got 'x'\n"

@@ -80,6 +80,24 @@ def test_dead_job(virtual_time, refute_event):
     with ThreadPoolExecutor() as pool, refute_event(EVENT):
         pool.submit(close)
 
+def beside_a_future(check, start):
+    async def main():
+        async with check(EVENT):
+            return [start()]
+    asyncio.run(main())
+
+def test_dead_job_of_the_default_executor(virtual_time, refute_event):
+    beside_a_future(refute_event, lambda: asyncio.get_running_loop().run_in_executor(None, close))
+
+def test_dead_task_of_a_gather(virtual_time, refute_event):
+    beside_a_future(refute_event, lambda: asyncio.gather(close_later()))
+
+def test_sound_map_raises_its_first_failure(virtual_time, refute_event):
+    with ThreadPoolExecutor() as pool, refute_event(EVENT):
+        results = pool.map(lambda _: close(), range(3))
+        time.sleep(1)
+        pytest.raises(KeyError, list, results)
+
 def test_sound_jobs_are_asked_for_their_exceptions(virtual_time, refute_event):
     with ThreadPoolExecutor() as pool, refute_event(EVENT):
         first, second = pool.submit(close), pool.submit(close)

@@ -4,8 +4,10 @@
 import asyncio
 import queue
 import threading
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor
 from contextlib import contextmanager
+from multiprocessing.pool import ThreadPool
+from types import SimpleNamespace
 
 import pytest
 
@@ -28,9 +30,15 @@ def refused():
 
 
 @contextmanager
-def worker():
-    jobs = queue.Queue()
-    thread = threading.Thread(target=lambda: [job() for job in iter(jobs.get, None)])
+def worker(kind=queue.Queue):
+    jobs = kind()
+    mailbox = SimpleNamespace(jobs=jobs)
+
+    def serve():
+        while job := mailbox.jobs.get():
+            job()
+
+    thread = threading.Thread(target=serve)
     thread.start()
     try:
         yield jobs.put
@@ -45,12 +53,28 @@ def pool():
         yield executor.submit
 
 
+def worker_of_a_simple_queue():
+    return worker(queue.SimpleQueue)
+
+
+@contextmanager
+def pool_of_multiprocessing():
+    threads = ThreadPool(1)
+    try:
+        yield threads.apply_async
+    finally:
+        threads.close()
+        threads.join()
+
+
 def until_idle(submit):
     with refutation():
         submit(int)
 
 
-WORKERS = pytest.mark.parametrize("start", [worker, pool])
+WORKERS = pytest.mark.parametrize(
+    "start", [worker, worker_of_a_simple_queue, pool, pool_of_multiprocessing]
+)
 
 
 @WORKERS
@@ -80,6 +104,32 @@ def test_older_worker_works_for_the_check_that_gives_it_a_job(start):
         with refused(), refutation():
             submit(lambda: stop.wait(500))
         stop.set()
+
+
+@WORKERS
+def test_older_worker_that_is_idle_again_raises_no_doubt(start, recwarn):
+    with start() as submit:
+        until_idle(submit)
+        thread_origins.begin_test()
+        until_idle(submit)
+    assert not recwarn
+
+
+def test_thread_that_polls_a_simple_queue_is_not_idle():
+    jobs = queue.SimpleQueue()
+    thread = threading.Thread(target=lambda: jobs.get(timeout=500))
+    with refused(), refutation():
+        thread.start()
+    jobs.put(None)
+    thread.join()
+
+
+@pytest.mark.filterwarnings("ignore:.*fork:DeprecationWarning", "ignore:.*a child process")
+def test_pool_of_processes_is_idle_after_its_last_job():
+    with ProcessPoolExecutor(1) as processes, testing.settings(real_wait=60):
+        with refutation():
+            jobs = [processes.submit(int) for _ in range(3)]
+        assert all(job.done() for job in jobs)
 
 
 def test_older_pool_works_for_the_test_that_gives_it_a_job():
