@@ -29,6 +29,9 @@ if TYPE_CHECKING:
 MOST: Final = 5
 """The number of different exceptions that a failure message lists, the earliest first."""
 
+_MOST_KEPT: Final = 1000
+"""The number of different exceptions that are noted, since the application may handle the first."""
+
 _GET_RESULT: Final = "_Future__get_result"
 """The last step of `Future.result`. It never waits, so its wrapper is in no report of a hang."""
 
@@ -146,7 +149,7 @@ class _Crashes:
     def note(
         self, who: str, error: object, future: Future[Any] | None = None, *, is_own: bool = True
     ) -> None:
-        if not isinstance(error, Exception) or len(self.raisers) >= MOST:
+        if not isinstance(error, Exception) or len(self.raisers) >= _MOST_KEPT:
             return
         text = _described(error)
         self.raisers.setdefault(text, who)

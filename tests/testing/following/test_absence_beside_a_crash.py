@@ -80,6 +80,12 @@ def test_dead_job(virtual_time, refute_event):
     with ThreadPoolExecutor() as pool, refute_event(EVENT):
         pool.submit(close)
 
+def test_dead_job_after_many_that_were_handled(virtual_time, refute_event):
+    with ThreadPoolExecutor() as pool, refute_event(EVENT):
+        for user in range(9):
+            assert pool.submit({}.pop, user).exception()
+        pool.submit(close)
+
 def beside_a_future(check, start):
     async def main():
         async with check(EVENT):
