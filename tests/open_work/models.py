@@ -1,5 +1,6 @@
 """Awkward models that end with open work. Their labels, healthy or broken, are model-labelled."""
 
+# lab: allow-sleep-in-file the sleeps are virtual
 import asyncio
 import random
 import uuid

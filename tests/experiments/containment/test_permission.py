@@ -1,5 +1,6 @@
 """Every verb that is not named for rerunning follows one rule."""
 
+# lab: allow-sleep-in-file the sleeps are virtual
 import asyncio
 import functools
 import itertools

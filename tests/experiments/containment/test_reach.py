@@ -1,5 +1,6 @@
 """A model runs on only if all that its simulation can reach is known to be pure."""
 
+# lab: allow-sleep-in-file the sleeps are virtual
 import asyncio
 import contextlib
 import csv

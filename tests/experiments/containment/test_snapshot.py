@@ -1,5 +1,6 @@
 """After a drain phase, the user's variables are as they were at the end of the run."""
 
+# lab: allow-sleep-in-file the sleeps are virtual
 import array
 import asyncio
 import contextvars

@@ -1,5 +1,6 @@
 """A drain phase always ends, and the run is kept."""
 
+# lab: allow-sleep-in-file the models wait in virtual time, or spin until the watchdog halts them
 import asyncio
 import contextlib
 import cProfile

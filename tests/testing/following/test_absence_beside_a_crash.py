@@ -1,4 +1,3 @@
-# lab: allow-sleep-in-file the sleeps are virtual
 """A negative check is in doubt if background work has died, and no code has noticed."""
 
 import pytest

@@ -1,5 +1,6 @@
 """Each virtual thread has its own signal mask, as a real one has."""
 
+# lab: allow-sleep-in-file the only sleep is of no length
 import asyncio
 import multiprocessing
 import signal
