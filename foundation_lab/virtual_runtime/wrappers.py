@@ -83,6 +83,7 @@ _FUNCTIONS: Final = FunctionType | BuiltinFunctionType
 _ORIGINALS: Final[dict[str, Any]] = {
     function.__name__: function
     for module, names in (
+        ("_signal", "pthread_sigmask"),
         ("_thread", "allocate_lock get_ident start_new_thread"),
         ("asyncio", "as_completed new_event_loop"),
         ("fcntl", "flock lockf"),

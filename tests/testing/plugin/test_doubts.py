@@ -105,11 +105,11 @@ def test_certain_call_that_never_started(sim, refute_event):
     with refute_event(Backend.Served):
         db.request()
 
-def test_unsure_idle_thread(refute_event):
+def test_unsure_thread_that_outlasts_the_block(refute_event):
     stop = threading.Event()
     thread = threading.Thread(target=stop.wait)
-    thread.start()
-    with refute_event("loan.opened"):
+    with refute_event("loan.opened", within=0):
+        thread.start()
         lend()
     stop.set()
     thread.join()

@@ -307,8 +307,8 @@ def test_a_failure_report_has_a_virtual_time_section(pytester: Pytester) -> None
             "waiting processes:",
             "  stuck waits for a reply that nobody sends (*:*)",
             "last 20 of 25 events:",
-            "  #5 t=2.5 kit.told(number=5.0) by stuck",
-            "  #24 t=2.5 kit.told(number=24.0) by stuck",
+            "  #5 t=2.5 kit.told(number=5) by stuck",
+            "  #24 t=2.5 kit.told(number=24) by stuck",
         ]
     )
     result.stdout.no_fnmatch_line("  #4 t=2.5*")
@@ -326,7 +326,7 @@ def test_a_failed_expectation_hides_internal_frames(pytester: Pytester) -> None:
     result.assert_outcomes(failed=1)
     result.stdout.fnmatch_lines(
         [
-            "E *AssertionError: no foundation.circuit_breaker.state_change(to='open') during *",
+            "E *AssertionError: no circuit_breaker.state_change(to='open') during *",
             "*.py:2: AssertionError",
         ]
     )
