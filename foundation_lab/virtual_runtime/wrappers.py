@@ -87,6 +87,7 @@ _ORIGINALS: Final[dict[str, Any]] = {
         ("_thread", "allocate_lock get_ident start_new_thread"),
         ("asyncio", "as_completed new_event_loop"),
         ("fcntl", "flock lockf"),
+        ("os", "fdopen"),
         ("select", "select poll"),
         ("socket", "create_connection getaddrinfo"),
         ("threading", "RLock"),
