@@ -6,11 +6,12 @@ use, and afterwards.
 
 from __future__ import annotations
 
+import os
 import sys
 import threading
 from collections import deque
 from contextlib import ExitStack, contextmanager
-from typing import TYPE_CHECKING, Any, ClassVar, NoReturn
+from typing import TYPE_CHECKING, Any, ClassVar, Final, NoReturn
 
 from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.simulation.kernel.waiting import Wait
@@ -277,7 +278,21 @@ def running_body() -> ThreadBody | None:
 def ident_of_running() -> int:
     """Return the identifier of the running thread, virtual or real."""
     scheduler = VirtualLock.scheduler
-    return running_thread() if scheduler is None else scheduler.get_ident()
+    if scheduler is None or (_FORKING and _FORKING[0] != os.getpid()):
+        return running_thread()
+    return scheduler.get_ident()
+
+
+_FORKING: Final[list[int]] = []
+"""The id of the parent during a fork. In the child, `threading` asks for the running thread before
+our patches are undone, and makes it the main thread. Newer Pythons insist on a real one."""
+
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(
+        before=lambda: _FORKING.append(os.getpid()),
+        after_in_parent=_FORKING.clear,
+        after_in_child=_FORKING.clear,
+    )
 
 
 def name_of_thread(ident: int | None) -> str:
