@@ -1,7 +1,7 @@
 """Tells the objects that a program can still use from those that only frozen threads keep alive.
 
-The garbage collector cannot, since a frozen thread never lets go of anything. But the frames of a
-suspended greenlet are hidden from `gc.get_referents`, so a search from the living code misses them.
+The garbage collector cannot, since a frozen thread never lets go of anything. So this searches
+from the living code, and enters no greenlet: from Python 3.15 on, one refers to its variables.
 """
 
 from __future__ import annotations
@@ -12,6 +12,8 @@ from collections.abc import Iterable
 from itertools import chain
 from traceback import walk_stack
 from types import FrameType
+
+from greenlet import greenlet
 
 
 def ids_in_use(suspended: Iterable[FrameType] = ()) -> set[int]:
@@ -29,5 +31,6 @@ def ids_in_use(suspended: Iterable[FrameType] = ()) -> set[int]:
     while level:
         unseen = {id(each): each for each in level if id(each) not in seen}
         seen.update(unseen)
-        level = list(filter(gc.is_tracked, gc.get_referents(*unseen.values())))
+        entered = [each for each in unseen.values() if type(each) is not greenlet]
+        level = list(filter(gc.is_tracked, gc.get_referents(*entered)))
     return set(seen)
