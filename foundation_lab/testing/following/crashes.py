@@ -20,6 +20,8 @@ from weakref import WeakKeyDictionary, WeakValueDictionary
 from foundation_lab._user_code.own_code import is_installed_file
 from foundation_lab.simulation.patching.patches import replaced_below_mocks
 from foundation_lab.testing import thread_origins
+from foundation_lab.testing.following.real_work import real_threads
+from foundation_lab.testing.following.run_until import running_loop
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator
@@ -105,6 +107,7 @@ class Unretrieved:
     """The exceptions of the test's background work so far, until some code asks for them."""
 
     def __init__(self, sim: Simulation) -> None:
+        self._sim = sim
         self._collected = _COLLECTED[-1] if _COLLECTED else _Crashes()
         self._has_failed_jobs = bool(self._collected.raisers) or sim._coroutines.has_failed_jobs
         self._errors = set(self._collected.unretrieved())
@@ -118,7 +121,7 @@ class Unretrieved:
 
     def _likely_futures(self) -> Iterable[object]:
         """Search the heap for the futures of `gather` and of executors only if work has failed."""
-        tasks = list(_all_tasks())
+        tasks = list(_all_tasks(self._sim))
         errors = (task._exception for task in tasks if _is_a_future(task))
         if self._has_failed_jobs or any(error is not None for error in errors):
             return gc.get_objects()
@@ -201,10 +204,15 @@ def _is_logged_by_a_running_loop() -> bool:
     return False
 
 
-def _all_tasks() -> Iterable[Any]:
+def _all_tasks(sim: Simulation) -> Iterable[Any]:
     """Return the tasks of all loops, also those that are done, and perhaps other objects."""
     if sys.version_info >= (3, 14):  # asyncio's own list no longer has those that are done
-        return gc.get_objects()
+        running = running_loop()
+        if real_threads(sim) or not (running is None or hasattr(running, "sim")):
+            return gc.get_objects()
+        virtual = sys.modules.get("foundation_lab.virtual_runtime.threads.event_loops")
+        loops = [sim._coroutines.loop, *(virtual.loops_of(sim) if virtual else ())]
+        return [task for loop in filter(None, loops) for task in loop.known_tasks()]
     name = "_scheduled_tasks" if sys.version_info >= (3, 12) else "_all_tasks"
     references = getattr(sys.modules["asyncio.tasks"], name).data.copy()  # other threads add some
     return [reference() for reference in references]
