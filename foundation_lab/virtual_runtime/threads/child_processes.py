@@ -7,7 +7,6 @@ import multiprocessing.connection
 import multiprocessing.process
 import multiprocessing.util
 import os
-import stat
 import sys
 import weakref
 from collections.abc import Callable, Iterator
@@ -109,15 +108,16 @@ def _start(waits: Waits, real: Any, child: Any, *args: Any, **options: Any) -> N
 
 def _open_a_descriptor(_waits: Waits, real: Any, *args: Any, **options: Any) -> Any:
     stream = real(*args, **options)
-    if isinstance(stream, io.IOBase) and stat.S_ISFIFO(os.fstat(stream.fileno()).st_mode):
-        _read_cooperatively(stream, is_outside=False)
+    _read_cooperatively(stream, is_outside=False)
     return stream
 
 
 def _read_cooperatively(stream: Any, *, is_outside: bool) -> None:
     """Let other virtual threads run while one waits for a pipe; see `Waits.for_files`."""
     raw: Any = getattr(getattr(stream, "buffer", stream), "raw", stream)
-    if type(raw) is not io.FileIO:
+    if type(raw) is not io.FileIO or not raw.readable():
+        return
+    if not is_outside and raw.seekable():  # a file on disk never makes its reader wait
         return
     known: Any = weakref.ref(raw)
 

@@ -1,5 +1,9 @@
 """A daemon that reads a pipe through a file object lets others run, and outlives its test."""
 
+import io
+import os
+from unittest import mock
+
 import pytest
 
 from tests.testing.inner import run_pytest
@@ -40,3 +44,18 @@ def test_echo(length, {fixture}):
 def test_reader_serves_later_tests(pytester, mode, fixture, options):
     pytester.makepyfile(ECHO.format(mode=mode, fixture=fixture))
     run_pytest(pytester, *options).assert_outcomes(passed=3)
+
+
+def test_end_for_writing_refuses_to_read(virtual_time):
+    reading, writing = os.pipe()
+    with (
+        os.fdopen(reading),
+        os.fdopen(writing, "wb", 0) as file,
+        pytest.raises(OSError, match="read"),
+    ):
+        file.read(1)
+
+
+def test_stand_in_for_a_file_is_left_alone(virtual_time):
+    with mock.patch("io.open", return_value=io.StringIO("text")):
+        assert os.fdopen(99).read() == "text"
