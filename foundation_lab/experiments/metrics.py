@@ -43,11 +43,11 @@ from foundation_lab.recording.aggregates.tail_interval import reported_percentil
 from foundation_lab.recording.objectives import names as vocabulary
 from foundation_lab.recording.objectives.declaring import (
     Limits as Limits,  # noqa: PLC0414
-    declare,
     entries_of,
     invalid_limit,
     limit_in_seconds,
     limit_value,
+    valid_limit,
 )
 from foundation_lab.recording.work.declared.entities import HOW_TO_DECLARE
 from foundation_lab.recording.work.kinds import (
@@ -869,7 +869,8 @@ def limits_of(
 
     Raises:
         TypeError: An argument is not a mapping.
-        ValueError: A limit for a known metric is not a number.
+        ValueError: A limit for a known metric is not a number. With an `outcome`, which shows the
+            user's own metrics, also if `valid_limit` refuses a limit on a built-in share.
     """
     limits = []
     for side, metric, limit in entries_of(at_most, at_least):
@@ -880,6 +881,8 @@ def limits_of(
         if value is None and unit is not None:
             raise invalid_limit(metric, limit, unit)
         if value is not None and outcome is not None:
+            if vocabulary.is_share(_last_key(metric)) and not _is_custom(metric, outcome):
+                valid_limit(side, metric, limit, at_least or ())
             value = _on_scale_of(outcome, metric, value, has_unit=has_unit(limit))
         limits.append(Limit(metric, math.nan if value is None else value, side == "at_most"))
     return limits
@@ -892,8 +895,16 @@ def _on_scale_of(outcome: Outcome, metric: str, limit: float, *, has_unit: bool)
         return limit
     if outcome.digest is None and has_unit:  # the function returned numbers from its own clock
         return to_seconds(limit, time_unit) if unit == "rate" else from_seconds(limit, time_unit)
-    is_custom = not {metric, vocabulary.split(metric)[0]}.isdisjoint(outcome.measured)
-    return limit if has_unit or is_custom else limit_in_seconds(limit, unit, time_unit)
+    if has_unit or _is_custom(metric, outcome):
+        return limit
+    return limit_in_seconds(limit, unit, time_unit)
+
+
+def _is_custom(metric: str, outcome: Outcome) -> bool:
+    """Return whether a name is that of the user's own measure or event."""
+    if metric not in outcome.columns and _event(metric, [outcome]):
+        return True
+    return not {metric, vocabulary.split(metric)[0]}.isdisjoint(outcome.measured)
 
 
 def warn_of_units(at_most: Limits | None, at_least: Limits | None, outcome: Outcome) -> None:
@@ -904,14 +915,14 @@ def warn_of_units(at_most: Limits | None, at_least: Limits | None, outcome: Outc
 
 def require_values(at_most: Limits | None, at_least: Limits | None, outcome: Outcome) -> None:
     """Raise `ValueError` if a limit does not suit its metric, which a run is known to have."""
-    pairs = zip(limits_of(at_most, at_least), entries_of(at_most, at_least), strict=True)
-    for limit, (side, name, given) in pairs:
+    limits = limits_of(at_most, at_least, outcome)
+    for limit, (side, name, given) in zip(limits, entries_of(at_most, at_least), strict=True):
         metric = metric_named(name, [outcome])
         if math.isnan(limit.value):
             raise invalid_limit(name, given, None)
         if metric.is_of_vocabulary:
-            (objective,) = declare({name: given}, None, None, None)
-            if objective.has_units and outcome.has_unknown_unit:
+            valid_limit(side, name, given, at_least or ())
+            if has_unit(given) and outcome.has_unknown_unit:
                 raise ValueError(f"{side}={{{name!r}: {given!r}}}: {UNKNOWN_UNIT}.")
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from functools import partial, reduce
+from itertools import product
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -12,9 +13,10 @@ from pydantic import ValidationError
 from foundation_lab._shell_hints.shell import quoted
 from foundation_lab.errors import InvalidFile, nearest, warn
 from foundation_lab.output.reservation import expanded
+from foundation_lab.recording.objectives.declaring import Objective, valid_limit
 from foundation_lab.recording.storage.forks import require_threads
 from foundation_lab.scenario.checks.warnings import scenario_warnings
-from foundation_lab.scenario.documents.diagnostics import Problem, dotted, shortened
+from foundation_lab.scenario.documents.diagnostics import Place, Problem, dotted, shortened
 from foundation_lab.scenario.documents.document import Document, read_yaml, validated
 from foundation_lab.scenario.documents.in_memory import (
     DICT,
@@ -123,7 +125,7 @@ def complete_scenario(
 
 def scenario_of(document: Document, overrides: Sequence[str] = ()) -> Scenario:
     """Return the scenario in a document, without reading its tables; see `load_scenario`."""
-    return validated(
+    scenario = validated(
         document,
         Scenario,
         overrides=overrides,
@@ -132,6 +134,11 @@ def scenario_of(document: Document, overrides: Sequence[str] = ()) -> Scenario:
         further=further_problems,
         schema_file=shipped("scenarios") / "scenario.schema.json",
     )
+    if scenario.objectives:
+        changed = reduce(Document.overridden, overrides, document)
+        if problems := list(_invalid_limits(scenario, changed)):
+            raise InvalidFile(*problems)
+    return scenario
 
 
 def with_variant(document: Document, variant: str) -> Document:
@@ -157,6 +164,23 @@ def with_variant(document: Document, variant: str) -> Document:
         place = document.place(("variants", variant, number))
         document = document.overridden(str(change), at=place)
     return document
+
+
+def _invalid_limits(scenario: Scenario, document: Document) -> Iterator[Problem]:
+    """Yield the problems of limits as the user wrote them, which only the document still has."""
+    metrics = [Objective(each.client, each.metric).name for each in scenario.objectives]
+    pairs = zip(metrics, scenario.objectives, strict=True)
+    lower = [metric for metric, each in pairs if each.at_least is not None]
+    for (number, metric), side in product(enumerate(metrics), ("at_least", "at_most")):
+        path = ("objectives", number, side)
+        limit, place = document.part(*path).data, document.place(path)
+        is_stored = place == Place(document.name) and document.name != DICT
+        if limit is None or is_stored:
+            continue
+        try:
+            valid_limit(side, metric, limit, lower)
+        except ValueError as error:
+            yield Problem.at(place, str(error), path=path)
 
 
 def _as_changes(changes: object, above: str = "") -> str:

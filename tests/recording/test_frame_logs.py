@@ -120,7 +120,7 @@ VERBS = [
     *(lab.histogram, lab.trends, lab.correlations, lab.anomalies, lab.overview),
     *(analytics.time_series, analytics.heat_map, analytics.service_map),
     lambda data: lab.plot(data).to_json(),
-    lambda data: lab.gate(data, at_most={"error_rate": 1}),
+    lambda data: lab.gate(data, at_most={"error_rate": "100%"}),
     views.explore,
 ]
 

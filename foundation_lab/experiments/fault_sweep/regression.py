@@ -109,6 +109,12 @@ def argument_for_overrides(overrides: Overrides) -> object:
 def _bounds(limits: Sequence[Limit]) -> dict[str, Any]:
     bounds: dict[str, Any] = {}
     for name, is_upper in ("at_most", True), ("at_least", False):
-        if own := {each.metric: each.value for each in limits if each.is_upper == is_upper}:
+        if own := {each.metric: _written(each) for each in limits if each.is_upper == is_upper}:
             bounds[name] = own
     return bounds
+
+
+def _written(limit: Limit) -> float | str:
+    if limit.is_upper and limit.value == 1 and limit.metric.rpartition(".")[2] == "error_rate":
+        return "100%"  # a gate refuses a plain 1
+    return limit.value

@@ -56,7 +56,6 @@ from foundation_lab.experiments.metrics import (
     Limits,
     Metric,
     limits_of,
-    names_a_share,
     needs_events,
     note_on_limits,
 )
@@ -165,8 +164,8 @@ def gate(
             if warnings are errors.
 
     Raises:
-        ValueError: If there is nothing to check, a scenario has a limit above 1 for a
-            fraction such as `success`, or `sweep` rejects an argument.
+        ValueError: If there is nothing to check, a limit does not suit its metric, or `sweep`
+            rejects an argument.
         TypeError: If `options` includes `vary` or `variants`.
 
     Examples:
@@ -209,7 +208,6 @@ def gate(
     if scenario := source.declared_for(setting):
         if not (has_checks or scenario.objectives):
             raise ValueError(_NOTHING_TO_CHECK)
-        _require_valid_shares([limit for limit in limits if names_a_share(limit.metric)])
         # A sweep would keep aggregates, whose percentiles can be on the other side of a limit.
         taken = {*scenario.workloads, *Layout.of(scenario).consumers}
         limited = [limit.metric for limit in limits]
@@ -222,7 +220,6 @@ def gate(
     findings = (run.verdicts or run.rules or run.error for run in results._outcomes)
     if not (has_checks or results.interrupted or any(findings)):
         raise ValueError(_NOTHING_TO_CHECK)
-    _require_valid_error_rates(limits, results._outcomes)
     if each:
         limits = limits_of(*as_written, next(iter(results.runs[0].complete.values()), None))
         results = replace(results, limits=limits_for_each(limits, results._outcomes))
@@ -270,24 +267,6 @@ def _before_clients_are_known(limits: Limits | None) -> Limits:
         elif names.deadline_of(key := names.split(metric)[1]):
             kept[names.join(JOURNEYS.name, key)] = value
     return kept
-
-
-def _require_valid_shares(limits: Sequence[Limit]) -> None:
-    for limit in limits:
-        metric, value = limit.metric, limit.value
-        if value > 1:
-            remedy = f"Did you mean {value / 100:g} or {value:g}%?"
-            raise ValueError(
-                f"The limit for {metric} must be between 0 and 1, got {value:g}. {remedy}"
-            )
-
-
-def _require_valid_error_rates(limits: Sequence[Limit], runs: Sequence[Outcome]) -> None:
-    """Reject ``error_rate=5``, which every run meets, unless it is the user's own measure."""
-    of_errors = [limit for limit in limits if names.split(limit.metric)[1] == "error_rate"]
-    if simulated := [run for run in runs if run.digest]:
-        measured = {name for run in simulated for name in run.measured}
-        _require_valid_shares([limit for limit in of_errors if limit.metric not in measured])
 
 
 def _warn_if_discarded(failed: Verdicts) -> None:

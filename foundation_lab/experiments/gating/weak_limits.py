@@ -5,7 +5,6 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from foundation_lab.analytics.objectives.indicators.doubts import on_limit_in_seconds
-from foundation_lab.prose import code
 from foundation_lab.recording.objectives import names
 from foundation_lab.recording.objectives.declaring import limit_value
 from foundation_lab.recording.objectives.directions import on_reversed_limits
@@ -28,15 +27,9 @@ def on_weak_limits(at_most: Limits, at_least: Limits, runs: Sequence[Outcome]) -
             continue
         if metric in reversed_limits:
             yield reversed_limits[metric]
-        elif (limit := limit_value(at_most.get(metric), "number")) is not None:  # it has no unit
-            if (names.is_share(key) and limit > 1) or (key == "error_rate" and limit == 1):
-                yield (
-                    f"a limit of {limit:g} on {code(metric)} means {100 * limit:,g} %; "
-                    f'write `"{limit:g}%"` for a percentage'
-                )
-            elif names.quantile_of(key) is not None and all(
-                _is_shorter(run, limit) for run in runs
-            ):
+        elif names.quantile_of(key) is not None:
+            limit = limit_value(at_most.get(metric), "number")  # None if it has a unit
+            if limit is not None and all(_is_shorter(run, limit) for run in runs):
                 yield on_limit_in_seconds(limit)
 
 

@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from datetime import timedelta
 from typing import Any, Final, TypeAlias
 
 import msgspec
 
 from foundation_lab.recording.objectives import names
+from foundation_lab.recording.objectives.directions import on_reversed_limits
 from foundation_lab.units.model_time import TimeUnit, from_seconds, has_unit, to_seconds
 from foundation_lab.units.quantities import as_seconds, from_percentage, per_second
 
@@ -121,14 +122,49 @@ def declare(
     for side, name, limit in given:
         names.require_known(name)
         unit = names.unit_of(names.split(name)[1])
-        value = limit_value(limit, unit)
-        if value is None or value < 0 or (unit == "share" and value > 1):
-            raise invalid_limit(name, limit, unit)
+        value = valid_limit(side, name, limit, at_least or ())
         value = value if has_unit(limit) else limit_in_seconds(value, unit, time_unit)
         has_units = has_unit(limit) or time_unit is not None
         period = {"start": start, "until": until}
         objectives.append(Objective.named(name, **{side: value}, **period, has_units=has_units))
     return tuple(objectives)
+
+
+def valid_limit(side: str, name: str, limit: object, at_least: Collection[str]) -> float:
+    """Return the value of a limit that a user wrote for a built-in metric.
+
+    Stored limits are not checked again, since a stored 1.0 may have been written as ``100%``.
+
+    Args:
+        side: ``at_most`` or ``at_least``.
+        name: The metric, with any prefix.
+        limit: The limit as it was written.
+        at_least: The metrics with a lower limit, which turns an upper one into a range.
+
+    Raises:
+        ValueError: The limit does not suit the metric, or a total outage would meet it by mistake.
+    """
+    key = names.split(name)[1]
+    unit = names.unit_of(key)
+    value = limit_value(limit, unit)
+    if value is None or value < 0:
+        raise invalid_limit(name, limit, unit)
+    is_of_success = key == "success" or key.startswith(names.SUCCESS_WITHIN)
+    if side == "at_most" and is_of_success and name in on_reversed_limits([name], at_least):
+        raise ValueError(
+            f"An upper limit on {name} is met even if all work fails. Use at_least, or both "
+            "at_least and at_most for a range."
+        )
+    is_too_high = unit == "share" and value > 1
+    allows_all_errors = side == "at_most" and key == "error_rate" and value == 1
+    if (is_too_high or allows_all_errors) and "%" not in str(limit):
+        raise ValueError(
+            f"{limit!r} is not a valid limit for {name}, because it means {100 * value:,g}%. "
+            f"Did you mean {value / 100:g} or '{value:g}%'?"
+        )
+    if is_too_high:
+        raise invalid_limit(name, limit, unit)
+    return value
 
 
 def entries_of(at_most: Limits | None, at_least: Limits | None) -> Iterator[tuple[str, str, Any]]:

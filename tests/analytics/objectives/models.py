@@ -61,4 +61,4 @@ def call_centre(seed=1, declared=None, patience=100, until=12.5):
 
 def observed(run, name, **period):
     """Return the value of a metric, from an objective that it misses unless it is 0."""
-    return objectives(run.with_objectives(at_most={name: 0}, **period))[-1].observed
+    return objectives(run.with_objectives(at_least={name: 0}, **period))[-1].observed

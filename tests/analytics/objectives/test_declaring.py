@@ -67,9 +67,9 @@ def test_a_rerun_does_not_inherit_what_its_function_declared():
     ],
 )
 def test_yaml_and_python_mean_the_same(metric, name, limit):
-    overrides = {"objectives": [{"client": "shop", "metric": metric, "at_most": limit}]}
+    overrides = {"objectives": [{"client": "shop", "metric": metric, "at_least": limit}]}
     (of_yaml,) = objectives(lab.run("first_run", until=2, overrides=overrides))
-    applied = lab.run("first_run", until=2).with_objectives(at_most={name: limit})
+    applied = lab.run("first_run", until=2).with_objectives(at_least={name: limit})
     assert objectives(applied) == (of_yaml,)
     assert "in_model_time" not in msgspec.to_builtins(of_yaml)
     swept = lab.sweep("first_run", until=2, overrides=overrides, **ONE_RUN).runs[0].finished[0]
@@ -86,7 +86,7 @@ def test_a_scenario_refuses_what_python_refuses(entry):
 
 
 def test_aggregates_judge_what_they_can():
-    limits = {"error_rate": 0.05, "web.p99": 1, "success_within_1s": 1, "mail.p99": 9}
+    limits = {"error_rate": 0.05, "web.p99": 1, "journeys.p99": 1, "mail.p99": 9}
     overrides = {"declared": {"at_most": limits}, "keep": "aggregates"}
     summary = summarise_aggregates(lab.aggregate(shop, until=20.9, overrides=overrides))
     assert [each.verdict for each in summary.objectives] == ["missed", "met", *["no verdict"] * 2]

@@ -104,7 +104,7 @@ def test_report_names_the_most_frequent_error(path: Path) -> None:
     ],
 )
 def test_objective_counts_the_requests_of_its_period(path: Path, keys: str, observed: str) -> None:
-    summary = summary_of(path, outages((40.5, 60.5)), objective(f"at_most: 1, {keys}"))
+    summary = summary_of(path, outages((40.5, 60.5)), objective(f"at_least: 0, {keys}"))
     assert summary.objectives[0].observed_text == observed
 
 

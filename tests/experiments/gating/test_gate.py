@@ -238,7 +238,7 @@ def test_limit_of_a_share_may_be_a_percentage():
 
 
 def test_limit_that_no_share_can_reach_is_refused():
-    with pytest.raises(ValueError, match=r"success .* got 99\. Did you mean 0\.99 or"):
+    with pytest.raises(ValueError, match=r"Did you mean 0\.99 or"):
         gate("first_run", at_least={"success": 99})
 
 

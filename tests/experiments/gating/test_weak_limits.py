@@ -3,7 +3,7 @@
 import pytest
 import simpy
 
-from foundation_lab import Backend, Simulation, Workload, lab, poisson
+from foundation_lab import lab
 from foundation_lab.experiments.gating.gate import IncompleteGate
 
 
@@ -18,10 +18,8 @@ def warnings_of(recwarn, model, **options):
         ({"at_most": {"shop.p99": 500}}, '"500ms"'),
         ({"at_most": {"p99": "300"}}, '"300ms"'),  # as from the command line
         ({"at_most": {"mean": 2.1}, "each": True}, '"2.1ms"'),
-        ({"at_most": {"error_rate": 1}}, '"1%"'),
         ({"at_least": {"p99": "1ms"}}, "at_most"),
         ({"at_least": {"shop.error_rate": 0}}, "at_most"),
-        ({"at_most": {"success": 1}}, "at_least"),
     ],
 )
 def test_a_limit_that_any_degradation_meets_warns(recwarn, options, remedy):
@@ -48,16 +46,6 @@ def test_failures_do_not_make_a_run_seem_longer(recwarn):
     overrides = {"services.db.error_rate": 0.9}
     [warning] = warnings_of(recwarn, "first_run", until=2, at_most=limits, overrides=overrides)
     assert '"3ms"' in warning
-
-
-def test_a_percentage_without_its_sign_warns(recwarn):
-    def shop(seed):
-        sim = Simulation(seed=seed)
-        Workload(sim, "web", poisson(9), Backend(sim, "db", service_time=0.01).request)
-        return sim
-
-    [warning] = warnings_of(recwarn, shop, until=2, at_most={"db.utilisation": 1.5})
-    assert "150 %" in warning
 
 
 def test_the_results_of_a_plain_function_are_custom_metrics(recwarn):

@@ -127,7 +127,7 @@ UNOBSERVED = [
 
 @pytest.mark.parametrize("metric", UNOBSERVED)
 def test_limit_on_what_was_not_observed_is_refused_with_the_declaration(metric):
-    limit = {"at_most": {metric: 1}}
+    limit = {"at_least": {metric: 1}}
     with pytest.raises(ValueError, match=THE_LINE):
         recorded(models.renege)[0].with_objectives(**limit)
     for refuse in (lab.gate, lab.sweep):
