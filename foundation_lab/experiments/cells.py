@@ -19,9 +19,9 @@ if TYPE_CHECKING:
 
     import polars as pl
 
+    from foundation_lab.analytics.run_figures.metrics import Metric
+    from foundation_lab.analytics.run_figures.outcome import Outcome
     from foundation_lab.documents.table import Units
-    from foundation_lab.experiments.metrics import Metric
-    from foundation_lab.experiments.outcome import Outcome
 
 MOST_SETTINGS: Final = 24
 """The rows of a table that fit on about one screen."""

@@ -18,10 +18,10 @@ from msgspec.structs import replace
 
 from foundation_lab.analytics.objectives.indicators.readings import reading_of_totals
 from foundation_lab.analytics.objectives.judge import Reading, judge
+from foundation_lab.analytics.run_figures.metrics import MET
+from foundation_lab.analytics.run_figures.outcome import BUILT_IN, Outcome
+from foundation_lab.analytics.run_figures.requested import REQUESTED
 from foundation_lab.analytics.streams.backlog import Backlog
-from foundation_lab.experiments.metrics import MET
-from foundation_lab.experiments.outcome import BUILT_IN, Outcome
-from foundation_lab.experiments.requested import REQUESTED
 from foundation_lab.measures.metrics import LATENCIES, METRICS
 from foundation_lab.recording.objectives import names
 from foundation_lab.recording.schema import Caution
@@ -34,7 +34,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from foundation_lab.analytics.objectives.verdicts import Verdict
-    from foundation_lab.experiments.outcome import Figure
+    from foundation_lab.analytics.run_figures.outcome import Figure
 
 _RERUN: Final = "run the sweep again."
 

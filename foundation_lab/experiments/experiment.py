@@ -17,6 +17,20 @@ from typing import Any, Final, NamedTuple, Self, cast
 import numpy as np
 
 from foundation_lab._interface.interrupts import heeding_interrupts
+from foundation_lab.analytics.run_figures.journeys import Wanted, wanted_for
+from foundation_lab.analytics.run_figures.metrics import (
+    MET,
+    Limit,
+    Limits,
+    limits_of,
+    metric_named,
+    require_values,
+    warn_of_units,
+)
+from foundation_lab.analytics.run_figures.outcome import Outcome
+from foundation_lab.analytics.run_figures.own_values import collisions
+from foundation_lab.analytics.run_figures.requested import is_only_in_events, unmeasured
+from foundation_lab.analytics.run_figures.resources import may_be_of_a_service
 from foundation_lab.errors import (
     DoubtfulResult,
     EstimatedSuccess,
@@ -32,28 +46,9 @@ from foundation_lab.experiments.arguments import redacted
 from foundation_lab.experiments.cautions.failed_runs import on_estimates
 from foundation_lab.experiments.failures import UnusableModel, warn_of_failure
 from foundation_lab.experiments.forecasts.ranges import run_with_ends
-from foundation_lab.experiments.journeys import Wanted, wanted_for
-from foundation_lab.experiments.metrics import (
-    MET,
-    Limit,
-    Limits,
-    limits_of,
-    metric_named,
-    require_values,
-    warn_of_units,
-)
 from foundation_lab.experiments.models.carried_state import Check, checked_run, forget_start
 from foundation_lab.experiments.models.function import FunctionModel
 from foundation_lab.experiments.models.source import Runnable, source_of, with_faults
-from foundation_lab.experiments.outcome import (
-    Model,
-    Outcome,
-    collisions,
-    run_once,
-    without_requests,
-)
-from foundation_lab.experiments.requested import is_only_in_events, unmeasured
-from foundation_lab.experiments.resources import may_be_of_a_service
 from foundation_lab.experiments.results import Results, Runs
 from foundation_lab.experiments.reuse import store
 from foundation_lab.experiments.reuse.fingerprint import Fingerprint, fingerprint, package_of
@@ -72,6 +67,7 @@ from foundation_lab.experiments.settings import (
     labels,
     printable,
 )
+from foundation_lab.experiments.single_run import Model, run_once, without_requests
 from foundation_lab.experiments.warm_up import checked_warm_up
 from foundation_lab.faults.outside import Faults
 from foundation_lab.output.ownership import RUNS

@@ -5,11 +5,11 @@ from __future__ import annotations
 import linecache
 import traceback
 import warnings
-from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
 from foundation_lab._user_code.own_code import is_installed_file
 from foundation_lab._user_code.tracebacks import ENGINES, down_to_original
+from foundation_lab.analytics.run_figures.outcome import Line
 from foundation_lab.errors import ModelFailed
 from foundation_lab.experiments.settings import labels, printable
 from foundation_lab.recording.schema import Caution, Defect
@@ -19,7 +19,7 @@ from foundation_lab.units.formatting import count_text
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
 
-    from foundation_lab.experiments.outcome import Outcome
+    from foundation_lab.analytics.run_figures.outcome import Outcome
     from foundation_lab.experiments.results import Runs
     from foundation_lab.experiments.settings import Setting
 
@@ -35,16 +35,6 @@ class WithDefects(NamedTuple):
 
 class UnusableModel(ValueError):
     """A model cannot be run as it was asked to; this ends an experiment, and not only one run."""
-
-
-class Line(NamedTuple):
-    """A line of the user's code."""
-
-    file: str
-    number: int
-
-    def __str__(self) -> str:
-        return f"{Path(self.file).name}, line {self.number}"
 
 
 def line_of(error: BaseException) -> Line | None:

@@ -18,23 +18,19 @@ import polars as pl
 from foundation_lab._interface.interrupts import heeding_interrupts
 from foundation_lab.analytics.explore.windows import TooManyWindows
 from foundation_lab.analytics.repeats import Found, Repeats
+from foundation_lab.analytics.run_figures.outcome import Outcome
+from foundation_lab.analytics.run_figures.own_values import lists_in
 from foundation_lab.errors import EventsNotKept, InvalidRecording, ignoring_warnings
 from foundation_lab.experiments.cautions.failed_runs import bad_news
 from foundation_lab.experiments.failures import WithDefects
 from foundation_lab.experiments.models.function import FunctionModel
 from foundation_lab.experiments.models.scenario import ScenarioModel
-from foundation_lab.experiments.outcome import (
-    Model,
-    Outcome,
-    failure,
-    has_digest,
-    lists_in,
-)
 from foundation_lab.experiments.reuse.fingerprint import Fingerprint, fingerprint, package_of
 from foundation_lab.experiments.running.kept_runs import Kept, Shelf, shelves_of
 from foundation_lab.experiments.running.pool import Job, Pool, Task
 from foundation_lab.experiments.saved import SavedModel
 from foundation_lab.experiments.settings import printable
+from foundation_lab.experiments.single_run import Model, failure, has_digest
 from foundation_lab.experiments.warm_up import with_warm_up
 from foundation_lab.output.progress import Progress
 from foundation_lab.output.reservation import whole_or_interrupted

@@ -16,28 +16,11 @@ import polars as pl
 
 from foundation_lab._interface.suggestions import explains_keywords, refuse_unknown_keywords
 from foundation_lab.analytics.arguments import require_confidence
+from foundation_lab.analytics.judging.each_client import ClientLimit
+from foundation_lab.analytics.judging.lost_work import Gap, lost_work
 from foundation_lab.analytics.objectives import frame as objective_frame
-from foundation_lab.documents.frames import with_units
-from foundation_lab.documents.result import Result
-from foundation_lab.documents.text import for_stdout, render
-from foundation_lab.errors import EventsNotKept, InvalidRecording, UnknownName
-from foundation_lab.experiments import saved
-from foundation_lab.experiments.cautions import cautions_of, sample_size
-from foundation_lab.experiments.cautions.coverage import Gap, lost_work
-from foundation_lab.experiments.cautions.failed_runs import bad_news
-from foundation_lab.experiments.cautions.objective_terms import on_objective_terms
-from foundation_lab.experiments.cells import FRAME_UNITS, IN_UNIT_OF_METRIC
-from foundation_lab.experiments.comparison import objectives, tables
-from foundation_lab.experiments.comparison.conclusion import cards_of
-from foundation_lab.experiments.comparison.grid import grid_of
-from foundation_lab.experiments.comparison.marks import Marks, cell_of, marks_of
-from foundation_lab.experiments.comparison.verdicts import Judged, findings
-from foundation_lab.experiments.each_client import ClientLimit
-from foundation_lab.experiments.failures import seeds_text, shortfall
-from foundation_lab.experiments.forecasts.ranges import range_of
-from foundation_lab.experiments.forecasts.reliability import Trust, caution_lines, trust_of
-from foundation_lab.experiments.journeys import OPTION, wanted_for
-from foundation_lab.experiments.metrics import (
+from foundation_lab.analytics.run_figures.journeys import OPTION, wanted_for
+from foundation_lab.analytics.run_figures.metrics import (
     MET,
     Metric,
     extra_columns,
@@ -54,14 +37,32 @@ from foundation_lab.experiments.metrics import (
     usual_metrics,
     warn_of_units,
 )
+from foundation_lab.analytics.run_figures.outcome import LATENCY, RESULT, RUN_COLUMNS
+from foundation_lab.documents.frames import with_units
+from foundation_lab.documents.result import Result
+from foundation_lab.documents.text import for_stdout, render
+from foundation_lab.errors import EventsNotKept, InvalidRecording, UnknownName
+from foundation_lab.experiments import saved
+from foundation_lab.experiments.cautions import cautions_of, sample_size
+from foundation_lab.experiments.cautions.failed_runs import bad_news
+from foundation_lab.experiments.cautions.objective_terms import on_objective_terms
+from foundation_lab.experiments.cells import FRAME_UNITS, IN_UNIT_OF_METRIC
+from foundation_lab.experiments.comparison import objectives, tables
+from foundation_lab.experiments.comparison.conclusion import cards_of
+from foundation_lab.experiments.comparison.grid import grid_of
+from foundation_lab.experiments.comparison.marks import Marks, cell_of, marks_of
+from foundation_lab.experiments.comparison.verdicts import Judged, findings
+from foundation_lab.experiments.failures import seeds_text, shortfall
+from foundation_lab.experiments.forecasts.ranges import range_of
+from foundation_lab.experiments.forecasts.reliability import Trust, caution_lines, trust_of
 from foundation_lab.experiments.models.source import ModelFunction, as_measured, function_of
-from foundation_lab.experiments.outcome import LATENCY, RESULT, RUN_COLUMNS, has_digest
 from foundation_lab.experiments.reuse import store
 from foundation_lab.experiments.running.pool import Workers
 from foundation_lab.experiments.selection.best import Best
 from foundation_lab.experiments.selection.direction import direction_of
 from foundation_lab.experiments.selection.ranking import Ranking
 from foundation_lab.experiments.settings import as_text, column, labels
+from foundation_lab.experiments.single_run import has_digest
 from foundation_lab.measures.open_figures import bounds_of
 from foundation_lab.output.reservation import expanded
 from foundation_lab.prose import code, prefixed, printable_note
@@ -78,14 +79,15 @@ if TYPE_CHECKING:
     import plotly.graph_objects as go
 
     from foundation_lab.analytics.objectives.table import ObjectiveTable
+    from foundation_lab.analytics.run_figures.metrics import Limit, Limits
+    from foundation_lab.analytics.run_figures.outcome import Figure, Outcome
     from foundation_lab.charts.drawing.chart import Chart
     from foundation_lab.documents.blocks import Block, Section
     from foundation_lab.documents.card import Card
     from foundation_lab.experiments.comparison.view import SweepView
     from foundation_lab.experiments.forecasts.basis import Basis
-    from foundation_lab.experiments.metrics import Limit, Limits
-    from foundation_lab.experiments.outcome import Figure, Model, Outcome
     from foundation_lab.experiments.settings import Setting
+    from foundation_lab.experiments.single_run import Model
 
 _MOST_LOSSES: Final = 5
 """The cautions on lost work; the table of objectives has every setting."""

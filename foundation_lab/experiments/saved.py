@@ -19,19 +19,20 @@ from typing import TYPE_CHECKING, Any, Final
 import msgspec
 import polars as pl
 
+from foundation_lab.analytics.run_figures.metrics import MET, Limit
+from foundation_lab.analytics.run_figures.outcome import Outcome
 from foundation_lab.errors import InvalidFile, InvalidRecording
 from foundation_lab.experiments.earlier_outcomes import upgraded
 from foundation_lab.experiments.forecasts.basis import Basis
-from foundation_lab.experiments.layout import Layout
-from foundation_lab.experiments.metrics import MET, Limit
 from foundation_lab.experiments.models.scenario import ScenarioModel
 from foundation_lab.experiments.models.stored import source_of_call
-from foundation_lab.experiments.outcome import Model, Outcome
 from foundation_lab.experiments.reuse import store
 from foundation_lab.experiments.settings import Masks, as_text, as_yaml, labels
+from foundation_lab.experiments.single_run import Model
 from foundation_lab.faults.outside import FaultChanges
 from foundation_lab.output.ownership import RUNS, is_experiment
 from foundation_lab.recording.objectives.stored import scenario_for_today
+from foundation_lab.recording.scenario_layout import Layout
 from foundation_lab.recording.schema import FunctionCall, StoredFaults
 
 if TYPE_CHECKING:

@@ -21,14 +21,22 @@ import polars as pl
 
 from foundation_lab._interface.suggestions import explains_options
 from foundation_lab.analytics.arguments import require_confidence
+from foundation_lab.analytics.judging.lost_work import lost_work, uncovered_losses
 from foundation_lab.analytics.objectives.indicators.waiters import too_few_granted
+from foundation_lab.analytics.run_figures.metrics import (
+    Limit,
+    Limits,
+    Metric,
+    note_on_limits,
+    why_no_limit_is_met,
+)
+from foundation_lab.analytics.run_figures.outcome import Outcome
 from foundation_lab.documents.card import Card
 from foundation_lab.documents.cells import OutOf, Worded
 from foundation_lab.documents.result import Result
 from foundation_lab.documents.table import Column
 from foundation_lab.experiments.bounds import figure_in, rows_in
 from foundation_lab.experiments.cautions import cautions_of
-from foundation_lab.experiments.cautions.coverage import lost_work, uncovered_losses
 from foundation_lab.experiments.cautions.failed_runs import bad_news
 from foundation_lab.experiments.cautions.objective_terms import on_missed_objectives
 from foundation_lab.experiments.cells import (
@@ -44,15 +52,7 @@ from foundation_lab.experiments.experiment import Experiment, next_seeds
 from foundation_lab.experiments.failures import shortfall
 from foundation_lab.experiments.forecasts.ranges import FASTER, SLOWER, at_end, meaning, range_of
 from foundation_lab.experiments.forecasts.reliability import Trust, caution_lines
-from foundation_lab.experiments.metrics import (
-    Limit,
-    Limits,
-    Metric,
-    note_on_limits,
-    why_no_limit_is_met,
-)
 from foundation_lab.experiments.models.source import Runnable
-from foundation_lab.experiments.outcome import Outcome
 from foundation_lab.experiments.results import Results, Runs
 from foundation_lab.experiments.settings import (
     SEEDS,

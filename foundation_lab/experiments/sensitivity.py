@@ -9,13 +9,13 @@ import numpy as np
 import polars as pl
 
 from foundation_lab._interface.suggestions import explains_options
+from foundation_lab.analytics.run_figures.metrics import names_in
 from foundation_lab.documents.frames import origin_of, with_units
 from foundation_lab.documents.table import Table
 from foundation_lab.errors import DoubtfulResult, MissingExtra, SimulationFailed, warn
 from foundation_lab.experiments.arguments import scalar
 from foundation_lab.experiments.cells import FRAME_UNITS
 from foundation_lab.experiments.experiment import Experiment, next_seeds
-from foundation_lab.experiments.metrics import names_in
 from foundation_lab.experiments.settings import printable, require_few_enough
 from foundation_lab.recording.aggregates import intervals
 from foundation_lab.units.quantities import as_seconds, whole
@@ -23,7 +23,7 @@ from foundation_lab.units.quantities import as_seconds, whole
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
-    from foundation_lab.experiments.metrics import Metric
+    from foundation_lab.analytics.run_figures.metrics import Metric
     from foundation_lab.experiments.models.source import Runnable
     from foundation_lab.experiments.results import Results, Runs
 

@@ -12,8 +12,8 @@ from foundation_lab.analytics.explore.query import Query, Scope
 from foundation_lab.analytics.explore.source import Source
 from foundation_lab.analytics.explore.survey import Survey, Variant
 from foundation_lab.analytics.explore.windows import TooManyWindows
+from foundation_lab.analytics.run_figures.ceilings import ceiling_of
 from foundation_lab.experiments.cautions.sample_size import on_clustered_tails
-from foundation_lab.experiments.ceilings import ceiling_of
 from foundation_lab.experiments.reruns import Run, repeat
 from foundation_lab.measures.study import Replicate
 from foundation_lab.prose import code, printable_note

@@ -11,9 +11,9 @@ from typing import Any, Final, NamedTuple
 from weakref import WeakKeyDictionary
 
 from foundation_lab._interface.suggestions import explains_keywords
+from foundation_lab.analytics.run_figures.metrics import Limits, names_in
 from foundation_lab.errors import InvalidRecording
 from foundation_lab.experiments.experiment import Experiment, next_seeds
-from foundation_lab.experiments.metrics import Limits, names_in
 from foundation_lab.experiments.models.source import (
     Prepared,
     Runnable,

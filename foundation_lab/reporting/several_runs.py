@@ -10,8 +10,8 @@ from foundation_lab.analytics.analyses.api import percentiles
 from foundation_lab.analytics.changes.comparison import changes_between
 from foundation_lab.analytics.changes.display import metrics_table
 from foundation_lab.analytics.changes.redaction import for_pages
+from foundation_lab.analytics.judging.run_verdicts import checks_of, verdict_table
 from foundation_lab.analytics.objectives import display
-from foundation_lab.analytics.objectives.run_verdicts import checks_of, verdict_table
 from foundation_lab.analytics.objectives.table import ObjectiveTable, Setting
 from foundation_lab.analytics.overview.api import overview_of_runs
 from foundation_lab.analytics.runs import RUN, key_column, require_runs

@@ -22,6 +22,7 @@ from foundation_lab.analytics.run_tables.services.kinds import SERVICE_KINDS
 from foundation_lab.analytics.run_tables.timings import Timing, timings
 from foundation_lab.analytics.run_tables.usage import ServiceUsage, service_usage
 from foundation_lab.analytics.streams.account import Client, requests_in
+from foundation_lab.analytics.streams.counted import horizon_of, requests_of
 from foundation_lab.analytics.subjects import refuse_several
 from foundation_lab.analytics.usage.bottleneck import Bottleneck
 from foundation_lab.analytics.usage.reading import bottleneck_of
@@ -219,9 +220,9 @@ def summarise_aggregates(aggregates: Aggregates) -> AggregateSummary:
         >>> summarise_aggregates(lab.aggregate("first_run", until=1)).requests.started
         57
     """
-    total, by_client = counted.requests_of(aggregates)
+    total, by_client = requests_of(aggregates)
     return AggregateSummary(
-        run=_run_of(aggregates, *counted.horizon_of(aggregates)),
+        run=_run_of(aggregates, *horizon_of(aggregates)),
         requests=total,
         clients=by_client,
         services=counted.counted_services(aggregates),

@@ -19,9 +19,9 @@ from foundation_lab.faults.outside import UNCHANGED, FaultChanges
 from foundation_lab.output.reservation import whole_or_interrupted
 from foundation_lab.recording.objectives.stored import objectives_in, scenario_for_today
 from foundation_lab.recording.origin import made_by
+from foundation_lab.recording.scenario_layout import Layout
 from foundation_lab.scenario.build import build
 from foundation_lab.scenario.model import Scenario
-from foundation_lab.scenario.services.server import background_servers
 from foundation_lab.scenario.what_if.changes import before_what_ifs, remembering, with_what_ifs
 from foundation_lab.simulation.completion import complete
 from foundation_lab.simulation.drain.conclusion import drained
@@ -82,7 +82,7 @@ def run_scenario(
                     complete(sim, until, progress=progress, live=live, before_seal=alerts.finish)
             else:
                 complete(sim, until, progress=progress, live=live)
-            in_background = background_servers(scenario.services)
+            in_background = Layout.of(sim.scenario).in_background
             if keep == "events":
                 return signed(drained(sim, sim.recording, None, in_background))
             return drained(sim, sim.aggregates, None, in_background)

@@ -30,8 +30,8 @@ def warn_of_objectives(sim: Simulation) -> None:
 
 
 def _problems(sim: Simulation) -> Iterator[str]:
+    from foundation_lab.analytics.judging.run_verdicts import on_directions
     from foundation_lab.analytics.objectives.indicators.doubts import doubt_on
-    from foundation_lab.analytics.objectives.run_verdicts import on_directions
     from foundation_lab.analytics.objectives.verdicts import label_of, objectives
     from foundation_lab.prose import plain
     from foundation_lab.recording.objectives.judged import was_judged

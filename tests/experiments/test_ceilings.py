@@ -6,7 +6,7 @@ from functools import partial
 import pytest
 
 from foundation_lab import Backend, Simulation, Timeout, Workload, exponential, lab, poisson
-from foundation_lab.experiments.ceilings import ceiling_of
+from foundation_lab.analytics.run_figures.ceilings import ceiling_of
 from foundation_lab.experiments.results import Results
 
 

@@ -8,9 +8,9 @@ import warnings
 import pytest
 
 from foundation_lab import Simulation, Workload, lab, timestamps
+from foundation_lab.analytics.run_figures.outcome import Outcome
 from foundation_lab.errors import ModelFailed
 from foundation_lab.experiments.failures import line_of, shortfall
-from foundation_lab.experiments.outcome import Outcome
 from foundation_lab.experiments.results import Runs
 from tests.experiments.failing import with_failing_runs
 from tests.experiments.models import sweep_here

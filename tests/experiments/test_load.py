@@ -3,7 +3,7 @@
 import pytest
 
 from foundation_lab import Server, Simulation, Workload, lab, timestamps
-from foundation_lab.experiments.load import Load, cannot_have_settled
+from foundation_lab.analytics.run_figures.load import Load, cannot_have_settled
 
 
 @pytest.mark.parametrize(

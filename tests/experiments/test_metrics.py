@@ -5,10 +5,7 @@ import math
 import numpy as np
 import pytest
 
-from foundation_lab.analytics.streams.account import Client
-from foundation_lab.analytics.streams.latency import Latency
-from foundation_lab.errors import UnknownName
-from foundation_lab.experiments.metrics import (
+from foundation_lab.analytics.run_figures.metrics import (
     Limit,
     Metric,
     limits_of,
@@ -17,7 +14,10 @@ from foundation_lab.experiments.metrics import (
     usual_metrics,
     why_no_limit_is_met,
 )
-from foundation_lab.experiments.outcome import Outcome
+from foundation_lab.analytics.run_figures.outcome import Outcome
+from foundation_lab.analytics.streams.account import Client
+from foundation_lab.analytics.streams.latency import Latency
+from foundation_lab.errors import UnknownName
 from foundation_lab.recording.aggregates.sketch import Sample
 from foundation_lab.recording.work.kinds import SESSIONS
 from tests.experiments import made_up

@@ -7,8 +7,8 @@ import pytest
 
 from foundation_lab import Backend, Simulation, Workload, exponential, lab, poisson
 from foundation_lab.analytics.objectives.verdicts import objectives
+from foundation_lab.analytics.run_figures import metrics
 from foundation_lab.errors import UnknownName
-from foundation_lab.experiments import metrics
 
 QUANTILES = {"p0": 0, "p0_1": 0.001, "p5": 0.05, "p97_5": 0.975, "p97.5": 0.975, "p100": 1}
 QUANTILES |= dict.fromkeys(("p999", "p99_9", "p99.9"), 0.999)

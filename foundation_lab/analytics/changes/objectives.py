@@ -10,9 +10,9 @@ import polars as pl
 
 from foundation_lab.analytics.changes.populations import NAMES
 from foundation_lab.analytics.explore.wording.phrases import with_variant
+from foundation_lab.analytics.judging.run_verdicts import checks_of
 from foundation_lab.analytics.objectives import display
 from foundation_lab.analytics.objectives.frame import frame_of
-from foundation_lab.analytics.objectives.run_verdicts import checks_of
 from foundation_lab.analytics.objectives.table import Cell, ObjectiveTable, Setting
 from foundation_lab.prose import sentence
 from foundation_lab.recording.objectives.stored import objectives_in

@@ -7,5 +7,5 @@ Start with `verdicts`, which gives each objective of a run its verdict.
 - `error_budget`: how much bad work an objective allows, and which faults caused it.
 - `applying`: adds objectives to a recording that already exists.
 - `table`: combines the verdicts of several runs and settings. `frame` gives its numbers.
-- `display`: lays out that table. `run_verdicts` adds the budgets and cautions of a single run.
+- `display`: lays out that table.
 """

@@ -10,7 +10,7 @@ import numpy as np
 from foundation_lab.analytics.explore.query import Scope
 from foundation_lab.analytics.explore.replicates import small_enough
 from foundation_lab.analytics.explore.windows import Windows
-from foundation_lab.analytics.objectives.run_verdicts import verdict_table
+from foundation_lab.analytics.judging.run_verdicts import verdict_table
 from foundation_lab.analytics.overview.components import component_tracks
 from foundation_lab.analytics.overview.faults import lanes_in
 from foundation_lab.analytics.overview.limits import Limits

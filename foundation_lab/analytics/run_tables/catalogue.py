@@ -9,7 +9,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from foundation_lab.analytics.description import Description, tabulate
-from foundation_lab.analytics.objectives.run_verdicts import budget_table, table_of_verdicts
+from foundation_lab.analytics.judging.run_verdicts import budget_table, table_of_verdicts
 from foundation_lab.analytics.objectives.verdicts import objectives
 from foundation_lab.analytics.run_tables import agents, imports, incidents, periods, simpy_models
 from foundation_lab.analytics.run_tables.failures import Failure, failures

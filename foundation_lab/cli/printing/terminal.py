@@ -9,10 +9,11 @@ from typing import TYPE_CHECKING, Final, Literal
 from rich.text import Text
 
 from foundation_lab.analytics.description import Description, tabulate
+from foundation_lab.analytics.judging.run_verdicts import table_of
 from foundation_lab.analytics.objectives.judge import TOO_LONG, stood_still
-from foundation_lab.analytics.objectives.run_verdicts import table_of
 from foundation_lab.analytics.run_tables import aggregates as counted
 from foundation_lab.analytics.streams.account import SUCCESSES_ONLY, Client
+from foundation_lab.analytics.streams.counted import horizon_of, requests_of
 from foundation_lab.analytics.streams.latency import metric_columns, percentile_columns
 from foundation_lab.documents import text
 from foundation_lab.documents.blocks import Section
@@ -61,11 +62,11 @@ def render_aggregates(aggregates: Aggregates, cautions: Sequence[str] = ()) -> T
         verdicts = table_of(objectives)
         tone: Literal["good", "bad"] = "good" if verdicts.all_met else "bad"
         blocks.insert(0, Section("", verdicts.card.blocks(), tone=tone))
-    return _page([*blocks, *_tables_of(aggregates)], aggregates, counted.horizon_of(aggregates))
+    return _page([*blocks, *_tables_of(aggregates)], aggregates, horizon_of(aggregates))
 
 
 def _tables_of(aggregates: Aggregates) -> Iterator[Section]:
-    total, clients = counted.requests_of(aggregates)
+    total, clients = requests_of(aggregates)
     requests = _REQUESTS
     if total.stuck:
         stuck = count_text(total.stuck, "stuck request")
@@ -81,7 +82,7 @@ def _tables_of(aggregates: Aggregates) -> Iterator[Section]:
 
 def _card_of(aggregates: Aggregates, cautions: Sequence[str]) -> Card:
     """Return what aggregates reveal, the most serious fact first."""
-    requests, clients = counted.requests_of(aggregates)
+    requests, clients = requests_of(aggregates)
     facts = [defect.text for defect in aggregates.facts.defects]
     for client in clients:
         if client.standstill is not None:

@@ -10,6 +10,7 @@ from typing import Final
 
 from foundation_lab.analytics.objectives.indicators.waiters import ITEMS, REQUESTS, granted_share
 from foundation_lab.analytics.objectives.judge import NOTABLE_SHARE, TOO_LONG, is_more_than
+from foundation_lab.analytics.run_figures.outcome import Outcome
 from foundation_lab.analytics.streams.account import Client
 from foundation_lab.experiments.cautions.listing import (
     Settings,
@@ -18,7 +19,6 @@ from foundation_lab.experiments.cautions.listing import (
     in_runs,
     listed,
 )
-from foundation_lab.experiments.outcome import Outcome
 from foundation_lab.prose import Note
 from foundation_lab.recording.schema import Caution
 from foundation_lab.recording.work.estimates import caution_on

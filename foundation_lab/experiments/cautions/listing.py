@@ -6,8 +6,8 @@ from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from typing import Final, TypeAlias
 
+from foundation_lab.analytics.run_figures.outcome import Outcome
 from foundation_lab.analytics.streams.account import Client
-from foundation_lab.experiments.outcome import Outcome
 from foundation_lab.prose import code, of_stream
 from foundation_lab.recording.work.kinds import JOURNEYS, MESSAGES, words_for
 

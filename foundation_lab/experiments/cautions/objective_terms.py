@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from typing import TYPE_CHECKING, Final
 
-from foundation_lab.analytics.objectives.run_verdicts import on_directions
+from foundation_lab.analytics.judging.run_verdicts import on_directions
 from foundation_lab.analytics.objectives.verdicts import label_of
 from foundation_lab.prose import sentence
 from foundation_lab.units.formatting import count_text
@@ -13,9 +13,9 @@ from foundation_lab.units.formatting import count_text
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
+    from foundation_lab.analytics.run_figures.metrics import Limit
+    from foundation_lab.analytics.run_figures.outcome import Outcome
     from foundation_lab.experiments.cautions.listing import Settings
-    from foundation_lab.experiments.metrics import Limit
-    from foundation_lab.experiments.outcome import Outcome
 
 
 _MOST_NAMED: Final = 4

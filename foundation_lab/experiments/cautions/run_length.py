@@ -10,9 +10,9 @@ from collections import Counter, defaultdict
 from collections.abc import Callable, Iterator, Sequence
 from typing import Final
 
+from foundation_lab.analytics.run_figures.outcome import Outcome
 from foundation_lab.analytics.streams.backlog import Backlog
 from foundation_lab.experiments.cautions.listing import Settings, in_runs, listed, work_in
-from foundation_lab.experiments.outcome import Outcome
 from foundation_lab.prose import Note
 from foundation_lab.telemetry.events.simpy import is_simpy_model
 from foundation_lab.units.formatting import share_text

@@ -8,10 +8,10 @@ from typing import Final
 
 import numpy as np
 
+from foundation_lab.analytics.run_figures.metrics import Metric
+from foundation_lab.analytics.run_figures.outcome import Outcome
 from foundation_lab.experiments.cautions import run_length
 from foundation_lab.experiments.cautions.listing import Settings, listed
-from foundation_lab.experiments.metrics import Metric
-from foundation_lab.experiments.outcome import Outcome
 from foundation_lab.experiments.settings import SEEDS
 from foundation_lab.prose import Note, code
 from foundation_lab.recording.aggregates.intervals import LEAST_BEYOND, LEAST_RUNS

@@ -6,6 +6,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
 from foundation_lab.analytics.objectives import display
+from foundation_lab.analytics.run_figures.metrics import names_of_journeys
 from foundation_lab.documents.card import Card
 from foundation_lab.documents.cells import OutOf, Remarked
 from foundation_lab.documents.table import Column, Table
@@ -24,7 +25,6 @@ from foundation_lab.experiments.comparison.verdicts import (
     tentative_verdicts,
     title_of,
 )
-from foundation_lab.experiments.metrics import names_of_journeys
 from foundation_lab.prose import Note, code, plain, sentence
 from foundation_lab.recording.objectives.names import quantile_of, split
 from foundation_lab.units.formatting import count_text, first_few, joined
@@ -33,8 +33,8 @@ from foundation_lab.units.values import COUNT, TEXT
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
+    from foundation_lab.analytics.run_figures.metrics import Metric
     from foundation_lab.experiments.comparison.verdicts import Judged
-    from foundation_lab.experiments.metrics import Metric
     from foundation_lab.experiments.results import Results
 
 MOST_COLUMNS: Final = 4

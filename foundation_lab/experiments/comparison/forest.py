@@ -14,11 +14,11 @@ from foundation_lab.experiments.comparison.verdicts import NEEDS_SEEDS, needs_se
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
+    from foundation_lab.analytics.run_figures.metrics import Metric
     from foundation_lab.charts.drawing.chart import Chart
     from foundation_lab.charts.drawing.marks import Symbol
     from foundation_lab.experiments.comparison.plot import Options
     from foundation_lab.experiments.comparison.verdicts import Judged
-    from foundation_lab.experiments.metrics import Metric
     from foundation_lab.experiments.results import Results
 
 Style: TypeAlias = "tuple[str, str, Symbol]"

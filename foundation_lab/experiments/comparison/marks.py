@@ -17,9 +17,9 @@ from foundation_lab.analytics.changes.changed_metrics import Row, found_moves, w
 from foundation_lab.analytics.changes.comparison import MEASURES
 from foundation_lab.analytics.changes.effects import effects_of
 from foundation_lab.analytics.changes.replicates import Contrast, Profile, Work
+from foundation_lab.analytics.run_figures.outcome import LATENCY
 from foundation_lab.analytics.streams.account import idle
 from foundation_lab.analytics.streams.unfinished import Unfinished
-from foundation_lab.experiments.outcome import LATENCY
 from foundation_lab.measures.metrics import KEY_LATENCIES, KEY_PERCENTILES
 from foundation_lab.measures.study import Replicate
 from foundation_lab.recording.objectives.names import join
@@ -29,9 +29,9 @@ from foundation_lab.telemetry.events.simpy import is_simpy_model
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
+    from foundation_lab.analytics.run_figures.metrics import Metric
+    from foundation_lab.analytics.run_figures.outcome import Outcome
     from foundation_lab.analytics.streams.account import Client
-    from foundation_lab.experiments.metrics import Metric
-    from foundation_lab.experiments.outcome import Outcome
     from foundation_lab.experiments.results import Runs
     from foundation_lab.measures.measure import Figures
 

@@ -6,8 +6,8 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
+from foundation_lab.analytics.judging.run_verdicts import check_of
 from foundation_lab.analytics.objectives.judge import Judgement
-from foundation_lab.analytics.objectives.run_verdicts import check_of
 from foundation_lab.analytics.objectives.table import Check, ObjectiveTable, Setting, Target, Unit
 from foundation_lab.analytics.objectives.verdicts import Verdict
 from foundation_lab.experiments.comparison.parameters import varied
@@ -19,8 +19,8 @@ from foundation_lab.units.formatting import joined, unit_of
 from foundation_lab.units.values import OpenFigure
 
 if TYPE_CHECKING:
-    from foundation_lab.experiments.metrics import Limit, Metric
-    from foundation_lab.experiments.outcome import Outcome
+    from foundation_lab.analytics.run_figures.metrics import Limit, Metric
+    from foundation_lab.analytics.run_figures.outcome import Outcome
     from foundation_lab.experiments.results import Results
 
 _SKETCH_ERROR: Final = 0.016

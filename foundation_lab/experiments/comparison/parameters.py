@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from typing import TYPE_CHECKING, Any, NamedTuple, get_args
 
-from foundation_lab.experiments.metrics import SECONDS
+from foundation_lab.analytics.run_figures.metrics import SECONDS
 from foundation_lab.experiments.settings import VARIANT, as_text, labels
 from foundation_lab.units.quantities import as_seconds, per_second
 

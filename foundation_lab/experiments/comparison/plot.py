@@ -30,8 +30,8 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
 
     from foundation_lab.analytics.objectives.table import Target
+    from foundation_lab.analytics.run_figures.metrics import Metric
     from foundation_lab.charts.drawing.chart import Chart
-    from foundation_lab.experiments.metrics import Metric
     from foundation_lab.experiments.results import Results
 
 _MOST_SINGLE_RUNS: Final = 50

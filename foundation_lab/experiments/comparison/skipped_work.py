@@ -21,7 +21,7 @@ from foundation_lab.units.formatting import first_few, joined
 if TYPE_CHECKING:
     from collections.abc import Collection, Sequence
 
-    from foundation_lab.experiments.outcome import Outcome
+    from foundation_lab.analytics.run_figures.outcome import Outcome
     from foundation_lab.experiments.results import Results
 
 _MOST_NAMED: Final = 4

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final
 
+from foundation_lab.analytics.run_figures.consumers import FROM_PUBLISHING
 from foundation_lab.documents.blocks import Section
 from foundation_lab.documents.cells import OutOf
 from foundation_lab.documents.table import Column, Table
@@ -25,7 +26,6 @@ from foundation_lab.experiments.comparison.verdicts import (
     in_order,
     is_marked,
 )
-from foundation_lab.experiments.consumers import FROM_PUBLISHING
 from foundation_lab.experiments.forecasts.ranges import meaning
 from foundation_lab.experiments.forecasts.reliability import COLLAPSE_MEANS
 from foundation_lab.recording.objectives.names import split
@@ -36,9 +36,9 @@ if TYPE_CHECKING:
 
     import polars as pl
 
+    from foundation_lab.analytics.run_figures.metrics import Metric
     from foundation_lab.documents.blocks import Block
     from foundation_lab.documents.card import Card
-    from foundation_lab.experiments.metrics import Metric
     from foundation_lab.experiments.results import Results
 
 ALL_METRICS: Final = "All metrics, with confidence intervals"

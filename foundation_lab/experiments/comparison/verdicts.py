@@ -8,22 +8,22 @@ from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, TypeAlias
 import msgspec
 import numpy as np
 
-from foundation_lab.experiments.bounds import rows_in
-from foundation_lab.experiments.comparison.grid import grid_of
-from foundation_lab.experiments.metrics import (
+from foundation_lab.analytics.run_figures.metrics import (
     metrics_of_journeys,
     metrics_of_other_kinds,
     names_of_journeys,
 )
-from foundation_lab.experiments.outcome import FINAL_WINDOWS
+from foundation_lab.analytics.run_figures.outcome import FINAL_WINDOWS
+from foundation_lab.experiments.bounds import rows_in
+from foundation_lab.experiments.comparison.grid import grid_of
 from foundation_lab.recording.objectives.names import higher_is_better, split
 from foundation_lab.recording.work.kinds import MESSAGES
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from foundation_lab.experiments.metrics import Metric
-    from foundation_lab.experiments.outcome import Outcome
+    from foundation_lab.analytics.run_figures.metrics import Metric
+    from foundation_lab.analytics.run_figures.outcome import Outcome
     from foundation_lab.experiments.results import Results, Runs
     from foundation_lab.recording.aggregates.sketch import Floats
 

@@ -43,7 +43,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
     from datetime import timedelta
 
-    from foundation_lab.experiments.metrics import Limits
+    from foundation_lab.analytics.run_figures.metrics import Limits
     from foundation_lab.experiments.models.source import Runnable, Source
     from foundation_lab.experiments.settings import Overrides
     from foundation_lab.faults.outside import Faults

@@ -13,19 +13,19 @@ from typing import TYPE_CHECKING, Final, TypeAlias
 
 import msgspec
 
-from foundation_lab.analytics.objectives.judge import TOO_LONG
-from foundation_lab.errors import UnknownName
-from foundation_lab.experiments.cautions.coverage import (
+from foundation_lab.analytics.judging.each_client import limits_for_each, same_limit_on
+from foundation_lab.analytics.judging.lost_work import (
     Gap,
     declared_limits,
     limits_in,
     uncovered_losses,
 )
+from foundation_lab.analytics.objectives.judge import TOO_LONG
+from foundation_lab.analytics.run_figures.metrics import Limit, metric_named
+from foundation_lab.analytics.run_figures.outcome import LATENCY
+from foundation_lab.errors import UnknownName
 from foundation_lab.experiments.cautions.failed_runs import on_estimates
-from foundation_lab.experiments.each_client import limits_for_each, same_limit_on
 from foundation_lab.experiments.fault_sweep.trial import Trial
-from foundation_lab.experiments.metrics import Limit, metric_named
-from foundation_lab.experiments.outcome import LATENCY
 from foundation_lab.prose import Note, code
 from foundation_lab.recording.objectives import names
 from foundation_lab.recording.objectives.declaring import Objective
@@ -38,7 +38,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Mapping, Sequence
 
     from foundation_lab.analytics.objectives.verdicts import Verdict
-    from foundation_lab.experiments.outcome import Outcome
+    from foundation_lab.analytics.run_figures.outcome import Outcome
 
 _ByPeriod: TypeAlias = dict[str, list[float | None]]
 

@@ -20,14 +20,14 @@ from foundation_lab.units.formatting import count_text
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Sequence
 
+    from foundation_lab.analytics.run_figures.metrics import Limit
+    from foundation_lab.analytics.run_figures.outcome import Outcome
     from foundation_lab.experiments.experiment import Experiment
     from foundation_lab.experiments.fault_sweep.cells import Cell, Timing
     from foundation_lab.experiments.fault_sweep.criteria import Criteria
     from foundation_lab.experiments.fault_sweep.meter import Meter
     from foundation_lab.experiments.fault_sweep.trial import Trial
-    from foundation_lab.experiments.metrics import Limit
     from foundation_lab.experiments.models.scenario import ScenarioModel
-    from foundation_lab.experiments.outcome import Outcome
     from foundation_lab.experiments.results import Runs
     from foundation_lab.recording.recording import Recording
 

@@ -37,10 +37,10 @@ from foundation_lab.experiments.fault_sweep.trial import misses_beyond
 from foundation_lab.prose import Note
 
 if TYPE_CHECKING:
+    from foundation_lab.analytics.run_figures.metrics import Limit
     from foundation_lab.experiments.fault_sweep.cells import Cell
     from foundation_lab.experiments.fault_sweep.criteria import Criteria
     from foundation_lab.experiments.fault_sweep.trial import Trial
-    from foundation_lab.experiments.metrics import Limit
     from foundation_lab.faults import Fault
 
 TOLERATED: Final = "tolerated"

@@ -6,13 +6,13 @@ from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Final
 
+from foundation_lab.analytics.run_figures.metrics import limits_of, metric_named
 from foundation_lab.experiments.fault_sweep import baseline
 from foundation_lab.experiments.fault_sweep.criteria import Criteria
 from foundation_lab.experiments.fault_sweep.meter import Meter
 from foundation_lab.experiments.fault_sweep.runner import Runner
 from foundation_lab.experiments.fault_sweep.search import Probe
 from foundation_lab.experiments.gating.setting import setting_of
-from foundation_lab.experiments.metrics import limits_of, metric_named
 from foundation_lab.output.progress import Progress
 from foundation_lab.prose import code
 from foundation_lab.telemetry.events import fault as fault_events
@@ -21,11 +21,11 @@ from foundation_lab.units.formatting import first_few
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
+    from foundation_lab.analytics.run_figures.metrics import Limit, Limits
+    from foundation_lab.analytics.run_figures.outcome import Outcome
     from foundation_lab.experiments.experiment import Experiment
     from foundation_lab.experiments.fault_sweep.regression import GateCall
     from foundation_lab.experiments.fault_sweep.runner import Models
-    from foundation_lab.experiments.metrics import Limit, Limits
-    from foundation_lab.experiments.outcome import Outcome
     from foundation_lab.experiments.results import Runs
 
 _MOST_LIMITS: Final = 6

@@ -10,15 +10,15 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final
 
-from foundation_lab.experiments.outcome import run_once
+from foundation_lab.experiments.single_run import run_once
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
+    from foundation_lab.analytics.run_figures.metrics import Metric
+    from foundation_lab.analytics.run_figures.outcome import Outcome
     from foundation_lab.experiments.forecasts.basis import Basis
-    from foundation_lab.experiments.metrics import Metric
     from foundation_lab.experiments.models.scenario import ScenarioModel
-    from foundation_lab.experiments.outcome import Outcome
 
 WORK_FACTORS: Final = (0.95, 1.1)
 """The factors on all own work at the two ends of a range. The second is further from 1, because

@@ -12,9 +12,9 @@ from foundation_lab.units.formatting import first_few, share_text
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
+    from foundation_lab.analytics.run_figures.outcome import Outcome
     from foundation_lab.analytics.streams.account import Client
     from foundation_lab.experiments.forecasts.basis import Basis, Caution
-    from foundation_lab.experiments.outcome import Outcome
 
 _BUSIER: Final = 1.2
 """The factor on the requests in progress from which a service is busier than in the traces. Seeds

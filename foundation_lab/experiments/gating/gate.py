@@ -15,8 +15,25 @@ from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple
 import polars as pl
 
 from foundation_lab._interface.suggestions import explains_options
+from foundation_lab.analytics.judging.each_client import ClientLimit, is_general, limits_for_each
+from foundation_lab.analytics.judging.lost_work import (
+    Gap,
+    uncovered_losses,
+    without_limited_resources,
+)
 from foundation_lab.analytics.objectives.judge import TOO_LONG, Reading, objection
 from foundation_lab.analytics.objectives.verdicts import label_of
+from foundation_lab.analytics.run_figures.journeys import wanted_for
+from foundation_lab.analytics.run_figures.metrics import (
+    MET,
+    Limit,
+    Limits,
+    Metric,
+    limits_of,
+    needs_events,
+    note_on_limits,
+)
+from foundation_lab.analytics.run_figures.outcome import Outcome
 from foundation_lab.analytics.streams.account import ONLY_SUCCESSFUL
 from foundation_lab.documents.blocks import Figure, Listing, Section
 from foundation_lab.documents.card import Card
@@ -30,15 +47,13 @@ from foundation_lab.errors import (
     warn_without_failing,
 )
 from foundation_lab.experiments.cautions import run_length
-from foundation_lab.experiments.cautions.coverage import (
-    Gap,
-    uncovered_losses,
-    unserved_at_resources,
+from foundation_lab.experiments.cautions.failed_runs import (
+    on_doubtful_metrics,
+    on_implausible_runs,
+    on_unserved_requests,
 )
-from foundation_lab.experiments.cautions.failed_runs import on_doubtful_metrics, on_implausible_runs
 from foundation_lab.experiments.cautions.objective_terms import on_objective_terms
 from foundation_lab.experiments.cells import formatter_of, unit_of, unit_of_name
-from foundation_lab.experiments.each_client import ClientLimit, is_general, limits_for_each
 from foundation_lab.experiments.forecasts.ranges import SLOWER, meaning
 from foundation_lab.experiments.gating import summaries
 from foundation_lab.experiments.gating.recorded import (
@@ -48,19 +63,7 @@ from foundation_lab.experiments.gating.recorded import (
 )
 from foundation_lab.experiments.gating.setting import changes_in, setting_of
 from foundation_lab.experiments.gating.weak_limits import on_weak_limits
-from foundation_lab.experiments.journeys import wanted_for
-from foundation_lab.experiments.layout import Layout
-from foundation_lab.experiments.metrics import (
-    MET,
-    Limit,
-    Limits,
-    Metric,
-    limits_of,
-    needs_events,
-    note_on_limits,
-)
 from foundation_lab.experiments.models.source import Prepared, Runnable, source_of, with_faults
-from foundation_lab.experiments.outcome import Outcome
 from foundation_lab.experiments.results import Results
 from foundation_lab.experiments.running.kept_runs import keeping_no_runs
 from foundation_lab.experiments.settings import SEEDS, VARIANT, Overrides, printable
@@ -70,6 +73,7 @@ from foundation_lab.prose import plain, sentence
 from foundation_lab.recording.aggregates.intervals import wilson
 from foundation_lab.recording.missing_data import IN_BRIEF, why_end_is_missing
 from foundation_lab.recording.objectives import names
+from foundation_lab.recording.scenario_layout import Layout
 from foundation_lab.recording.work.checks import with_limits_on_checks
 from foundation_lab.recording.work.kinds import JOURNEYS
 from foundation_lab.telemetry.real_threads import module_of
@@ -209,7 +213,8 @@ def gate(
         if not (has_checks or scenario.objectives):
             raise ValueError(_NOTHING_TO_CHECK)
         # A sweep would keep aggregates, whose percentiles can be on the other side of a limit.
-        taken = {*scenario.workloads, *Layout.of(scenario).consumers}
+        layout = Layout.of(scenario.model_dump(by_alias=True, include={"services"}))
+        taken = {*scenario.workloads, *layout.consumers}
         limited = [limit.metric for limit in limits]
         journeys = wanted_for(limited, taken, is_asked=options.get("journeys", False))
         keeps_events = journeys or options.get("warm_up") or needs_events(limited)
@@ -292,7 +297,7 @@ def _warn_of_gaps(verdicts: Verdicts) -> None:
         *on_objective_terms({"": runs}, limits),
         *on_implausible_runs({"": runs}, only_gaps=True),  # the sweep has warned of the others
         *uncovered_losses(runs, limits),
-        *unserved_at_resources(runs, limits),
+        *on_unserved_requests({"": without_limited_resources(runs, limits)}),
     ]
     if gaps:
         lines = "".join(f"\n  {gap}" for gap in gaps)

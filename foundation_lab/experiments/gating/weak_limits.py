@@ -13,7 +13,7 @@ from foundation_lab.telemetry.events.simpy import is_simpy_model
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
-    from foundation_lab.experiments.outcome import Outcome
+    from foundation_lab.analytics.run_figures.outcome import Outcome
     from foundation_lab.recording.objectives.declaring import Limits
 
 

@@ -15,8 +15,8 @@ from foundation_lab.analytics.fault_effects.fault_table import (
     fault_rows,
     with_recovery_of,
 )
+from foundation_lab.analytics.judging.run_verdicts import budget_table
 from foundation_lab.analytics.objectives.error_budget import Split
-from foundation_lab.analytics.objectives.run_verdicts import budget_table
 from foundation_lab.analytics.objectives.verdicts import Verdict
 from foundation_lab.analytics.run_tables.frames import frame_of_table
 from foundation_lab.documents.card import Card

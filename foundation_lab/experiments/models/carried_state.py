@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Any, Final, Literal, TypeAlias
 
 import msgspec
 
+from foundation_lab.analytics.run_figures.measuring import figures_in
 from foundation_lab.analytics.streams.ledger import ledger_of
 from foundation_lab.errors import (
     DoubtfulRuntimeWarning,
@@ -29,7 +30,6 @@ from foundation_lab.experiments.containment.snapshot import Snapshot
 from foundation_lab.experiments.failures import UnusableModel, WithDefects
 from foundation_lab.experiments.models.edits import changed_between
 from foundation_lab.experiments.models.function import FunctionSource
-from foundation_lab.experiments.outcome import figures_in
 from foundation_lab.experiments.reuse.parts import CONTENTS, digests_of_parts
 from foundation_lab.experiments.settings import printable
 from foundation_lab.recording.origin import model_of

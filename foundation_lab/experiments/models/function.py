@@ -27,7 +27,6 @@ from foundation_lab.experiments.containment.permission import (
     permission_to_repeat,
 )
 from foundation_lab.experiments.failures import UnusableModel, WithDefects
-from foundation_lab.experiments.layout import Layout
 from foundation_lab.experiments.models import dates, parameters, redefinitions
 from foundation_lab.experiments.models.edits import Definition, has_recordings
 from foundation_lab.experiments.models.environments import PlainRun, called, new_request
@@ -44,6 +43,7 @@ from foundation_lab.recording.objectives.declaring import Objective
 from foundation_lab.recording.objectives.stored import as_declared, with_applied
 from foundation_lab.recording.origin import made_by
 from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.scenario_layout import Layout
 from foundation_lab.recording.schema import Facts, FunctionCall
 from foundation_lab.recording.time_units import (
     has_unknown_unit,

@@ -9,7 +9,6 @@ from typing import TYPE_CHECKING, Any, cast
 
 from foundation_lab.errors import EventsNotKept, InvalidFile, warn
 from foundation_lab.experiments.forecasts.basis import Basis, basis_of, cautions_of_one_run
-from foundation_lab.experiments.layout import Layout
 from foundation_lab.experiments.settings import (
     SEEDS,
     VARIANT,
@@ -21,6 +20,7 @@ from foundation_lab.experiments.settings import (
 from foundation_lab.faults.outside import UNCHANGED, FaultChanges
 from foundation_lab.recording.objectives.declaring import Objective
 from foundation_lab.recording.objectives.stored import with_applied
+from foundation_lab.recording.scenario_layout import Layout
 from foundation_lab.scenario.checks.volume import refuse_excessive_load, volumes
 from foundation_lab.scenario.documents.diagnostics import Place
 from foundation_lab.scenario.documents.document import Document
@@ -198,7 +198,7 @@ class ScenarioSource:
             keep=self.keep or ("events" if needs_events else _least_to_keep(scenario)),
             first_seed=scenario.seed,
             clients=list(scenario.workloads),
-            layout=Layout.of(scenario),
+            layout=Layout.of(scenario.model_dump(by_alias=True, include={"services"})),
             basis=basis_of(scenario),
             before_what_if=before_what_ifs(scenario),
             objectives=self.objectives,

@@ -29,8 +29,8 @@ from typing import Any, BinaryIO, Final, NamedTuple, cast
 import msgspec
 import polars as pl
 
+from foundation_lab.analytics.run_figures.outcome import Outcome
 from foundation_lab.errors import InvalidFile
-from foundation_lab.experiments.outcome import Outcome
 from foundation_lab.experiments.reuse.inputs import Input
 from foundation_lab.output.ownership import EXPERIMENT_MARK, RUNS, Kind
 from foundation_lab.output.reservation import Output, reserved

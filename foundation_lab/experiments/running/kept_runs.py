@@ -27,8 +27,8 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias
 from weakref import WeakKeyDictionary, WeakValueDictionary, finalize
 
+from foundation_lab.analytics.run_figures.own_values import lists_in
 from foundation_lab.experiments.failures import WithDefects
-from foundation_lab.experiments.outcome import lists_in
 from foundation_lab.experiments.reuse.inputs import unwatched
 from foundation_lab.output.scratch import Scratch, is_own
 from foundation_lab.recording.aggregates.aggregates import Aggregates

@@ -35,7 +35,7 @@ from foundation_lab.units.formatting import first_few
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Mapping
 
-    from foundation_lab.experiments.outcome import Outcome
+    from foundation_lab.analytics.run_figures.outcome import Outcome
     from foundation_lab.experiments.reuse.fingerprint import Fingerprint
     from foundation_lab.experiments.reuse.inputs import Input
 

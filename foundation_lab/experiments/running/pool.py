@@ -28,7 +28,7 @@ from queue import Empty, SimpleQueue
 from typing import Any, Final, NamedTuple
 
 from foundation_lab._interface.interrupts import raise_discarded_interrupt
-from foundation_lab.experiments.outcome import Outcome, failure
+from foundation_lab.analytics.run_figures.outcome import Outcome
 from foundation_lab.experiments.reuse.fingerprint import Fingerprint, Variable
 from foundation_lab.experiments.reuse.inputs import Input, Watch
 from foundation_lab.experiments.running import idle_workers, worker
@@ -42,6 +42,7 @@ from foundation_lab.experiments.running.model_transfer import (
 from foundation_lab.experiments.running.pickler import pickled
 from foundation_lab.experiments.running.process import Process
 from foundation_lab.experiments.settings import printable
+from foundation_lab.experiments.single_run import failure
 from foundation_lab.simulation.ending.finished_runs import free_finished_runs
 from foundation_lab.units.formatting import first_few
 

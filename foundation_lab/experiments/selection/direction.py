@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Final
 
+from foundation_lab.analytics.run_figures.metrics import MET, Metric
 from foundation_lab.experiments.comparison.verdicts import Direction
-from foundation_lab.experiments.metrics import MET, Metric
 from foundation_lab.recording.objectives import names
 
 _MAXIMISED: Final = ("throughput", MET)

@@ -9,11 +9,11 @@ from __future__ import annotations
 import math
 from typing import TYPE_CHECKING, NamedTuple
 
+from foundation_lab.analytics.run_figures.metrics import why_no_limit_is_met
+from foundation_lab.analytics.run_figures.outcome import BUILT_IN
 from foundation_lab.experiments.bounds import figure_in
 from foundation_lab.experiments.cautions.listing import has_stalled
 from foundation_lab.experiments.comparison.verdicts import MOST_SUCCEED
-from foundation_lab.experiments.metrics import why_no_limit_is_met
-from foundation_lab.experiments.outcome import BUILT_IN
 from foundation_lab.experiments.selection.direction import is_cost, is_duration
 from foundation_lab.recording.objectives import names
 from foundation_lab.units.formatting import count_text, share_text
@@ -22,7 +22,7 @@ from foundation_lab.units.values import OpenFigure
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from foundation_lab.experiments.metrics import Limit, Metric
+    from foundation_lab.analytics.run_figures.metrics import Limit, Metric
     from foundation_lab.experiments.results import Results, Runs
 
 

@@ -26,8 +26,8 @@ from foundation_lab.recording.aggregates.intervals import Interval
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
+    from foundation_lab.analytics.run_figures.metrics import Metric
     from foundation_lab.experiments.comparison.verdicts import Direction
-    from foundation_lab.experiments.metrics import Metric
     from foundation_lab.experiments.results import Runs
 
 MOST_SEEDS: Final = 10_000

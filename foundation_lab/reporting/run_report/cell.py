@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from foundation_lab.analytics.objectives.run_verdicts import verdict_table
+from foundation_lab.analytics.judging.run_verdicts import verdict_table
 from foundation_lab.analytics.run_tables.catalogue import table_named
 from foundation_lab.documents import html
 from foundation_lab.documents.blocks import Paragraph, Role, Section, without_repeats

@@ -6,7 +6,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
 from foundation_lab.analytics.description import empty_columns
-from foundation_lab.analytics.objectives.run_verdicts import budget_table
+from foundation_lab.analytics.judging.run_verdicts import budget_table
 from foundation_lab.analytics.run_tables import catalogue
 from foundation_lab.analytics.run_tables.services.kinds import SERVICE_KINDS
 from foundation_lab.documents.blocks import Paragraph, Role, Section

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Literal
 
-from foundation_lab.analytics.objectives.run_verdicts import verdict_table
+from foundation_lab.analytics.judging.run_verdicts import verdict_table
 from foundation_lab.documents.blocks import Paragraph, Section
 from foundation_lab.prose import Verbatim
 from foundation_lab.recording.failures.cautions import cautions_on_failures

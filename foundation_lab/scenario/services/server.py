@@ -15,7 +15,6 @@ from foundation_lab.scenario.services.steps import (
     CallSite,
     EndpointStep,
     Steps,
-    background_calls,
     call_sites,
     hold_sites,
 )
@@ -133,18 +132,6 @@ def held_services(spec: ServiceSection) -> Iterator[tuple[DataPath, str]]:
         yield ("shared_workers",) if server is spec else ("backend", "shared_workers"), shared
     for _, steps, path in _endpoints(spec):
         yield from (site for site in hold_sites(steps, path) if site[1] not in own_pools)
-
-
-def background_servers(services: Mapping[str, ServiceSection]) -> list[str]:
-    """Return the names of the servers and replicas of servers that are called in the background."""
-    targets = with_endpoints(services)
-    all_steps = [steps for spec in services.values() for _, steps, _ in _endpoints(spec)]
-    names = [site.names[-1] for steps in all_steps for site in background_calls(steps)]
-    for name in names:  # grows by the services of endpoints and the hosts of load balancers
-        spec = targets[name]
-        inner = [spec.service] if isinstance(spec, EndpointSpec) else getattr(spec, "hosts", [])
-        names += [each for each in inner if each not in names]
-    return [name for name, spec in services.items() if name in names and any(_endpoints(spec))]
 
 
 def _endpoints(spec: ServiceSection) -> Iterator[tuple[str, Steps, DataPath]]:

@@ -187,13 +187,6 @@ def call_sites(steps: Steps, path: DataPath = ()) -> Iterator[CallSite]:
             yield CallSite((*place, "call") if step is written else place, step.call, times)
 
 
-def background_calls(steps: Steps) -> Iterator[CallSite]:
-    """Yield the calls for which a request does not wait."""
-    for place, step, _ in _walk(steps, (), 1.0):
-        if spelled_out(step).background:
-            yield from call_sites(step, place)
-
-
 def hold_sites(steps: Steps, path: DataPath = ()) -> Iterator[tuple[DataPath, str]]:
     """Yield the path and the name of each pool or lock that the steps at a path hold."""
     for place, written, _ in _walk(steps, path, 1.0):

@@ -4,9 +4,9 @@ import pytest
 
 from foundation_lab import Backend, ClosedLoop, Consumer, Queue, Simulation, Workload, lab, poisson
 from foundation_lab.agents import AgentRegistry, Coordinator, MajorityVote, Network, PeerSession
+from foundation_lab.analytics.run_figures.outcome import Outcome
 from foundation_lab.experiments.cautions.failed_runs import bad_news, on_open_work
 from foundation_lab.experiments.gating.gate import IncompleteGate
-from foundation_lab.experiments.outcome import Outcome
 from foundation_lab.recording.schema import Defect
 from tests.experiments import made_up
 from tests.experiments.messaging import messages

@@ -2,10 +2,10 @@
 
 import pytest
 
+from foundation_lab.analytics.run_figures.load import Load
+from foundation_lab.analytics.run_figures.outcome import Outcome
 from foundation_lab.experiments.cautions import run_length
 from foundation_lab.experiments.cautions.listing import in_runs, work_in
-from foundation_lab.experiments.load import Load
-from foundation_lab.experiments.outcome import Outcome
 from foundation_lab.recording.work.kinds import MESSAGES
 from tests.experiments.made_up import client
 

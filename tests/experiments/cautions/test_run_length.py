@@ -8,11 +8,11 @@ import simpy
 
 import foundation_lab as fl
 from foundation_lab import analytics, lab
+from foundation_lab.analytics.run_figures.load import Load
+from foundation_lab.analytics.run_figures.outcome import Outcome
 from foundation_lab.experiments.cautions import run_length
 from foundation_lab.experiments.experiment import SameRuns
 from foundation_lab.experiments.gating.gate import IncompleteGate
-from foundation_lab.experiments.load import Load
-from foundation_lab.experiments.outcome import Outcome
 from tests.experiments.made_up import client
 
 KEEP = pytest.mark.parametrize("keep", ["events", "aggregates"])

@@ -5,7 +5,7 @@ from types import SimpleNamespace
 
 from bs4 import BeautifulSoup
 
-from foundation_lab.experiments.outcome import Outcome
+from foundation_lab.analytics.run_figures.outcome import Outcome
 from foundation_lab.experiments.results import Results, Runs
 from foundation_lab.recording.work.kinds import REQUESTS
 

@@ -2,11 +2,11 @@
 
 import pytest
 
+from foundation_lab.analytics.run_figures.outcome import Outcome
 from foundation_lab.experiments.comparison.conclusion import is_trouble, listed
 from foundation_lab.experiments.comparison.parameters import varied
 from foundation_lab.experiments.comparison.trends import Trend
 from foundation_lab.experiments.comparison.verdicts import findings
-from foundation_lab.experiments.outcome import Outcome
 from foundation_lab.prose import sentences
 from tests.experiments.comparison.by_hand import costs, measured, over_n, results_of, served
 

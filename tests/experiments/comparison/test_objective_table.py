@@ -14,10 +14,10 @@ from polars.testing import assert_frame_equal
 from foundation_lab import Backend, Simulation, Workload, lab, poisson
 from foundation_lab.analytics.objectives.frame import SCHEMA
 from foundation_lab.analytics.objectives.verdicts import Verdict
+from foundation_lab.analytics.run_figures.metrics import Limit
+from foundation_lab.analytics.run_figures.outcome import Outcome
 from foundation_lab.documents.text import render
 from foundation_lab.experiments.comparison.tables import for_terminal
-from foundation_lab.experiments.metrics import Limit
-from foundation_lab.experiments.outcome import Outcome
 from tests.experiments.comparison.by_hand import costs, measured, over_n, results_of, served
 from tests.reporting.pages import ATTACK, Page, rendered, sheets, table_rows
 

@@ -7,8 +7,8 @@ import pytest
 
 from foundation_lab import Backend, Simulation, Workload, exponential, lab, poisson
 from foundation_lab.analytics.objectives.verdicts import Verdict
+from foundation_lab.analytics.run_figures.outcome import Outcome
 from foundation_lab.experiments.cells import Value
-from foundation_lab.experiments.outcome import Outcome
 from foundation_lab.units.values import Formatter
 from tests.experiments.comparison.by_hand import over_n
 

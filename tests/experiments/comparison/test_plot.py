@@ -5,6 +5,7 @@ from itertools import cycle
 import pytest
 
 from foundation_lab import Backend, Simulation, Workload, exponential, lab, poisson
+from foundation_lab.analytics.run_figures.outcome import Outcome
 from foundation_lab.charts.drawing.marks import Line, Points
 from foundation_lab.charts.shapes.scale import calls_for_logarithms
 from foundation_lab.errors import UnknownName
@@ -14,7 +15,6 @@ from foundation_lab.experiments.comparison.plot import (
     Options,
     on_horizontal_axis,
 )
-from foundation_lab.experiments.outcome import Outcome
 from foundation_lab.prose import plain
 from tests.experiments.comparison.by_hand import costs, measured, over_n, results_of, served
 from tests.experiments.failing import with_failing_runs

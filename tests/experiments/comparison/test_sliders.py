@@ -6,9 +6,9 @@ import numpy as np
 import pytest
 from bs4 import BeautifulSoup
 
+from foundation_lab.analytics.run_figures.outcome import Outcome
 from foundation_lab.analytics.streams.account import idle
 from foundation_lab.experiments.comparison.grid import grid_of
-from foundation_lab.experiments.outcome import Outcome
 from foundation_lab.experiments.results import Results, Runs
 from foundation_lab.recording.aggregates.sketch import Sample
 from tests.cli.running import command_line

@@ -3,6 +3,7 @@
 import numpy as np
 import pytest
 
+from foundation_lab.analytics.run_figures.outcome import Outcome
 from foundation_lab.analytics.streams.account import idle
 from foundation_lab.experiments.comparison.verdicts import (
     TimeSeries,
@@ -10,7 +11,6 @@ from foundation_lab.experiments.comparison.verdicts import (
     in_order,
     judge,
 )
-from foundation_lab.experiments.outcome import Outcome
 from foundation_lab.recording.aggregates.sketch import Sample
 from tests.experiments.made_up import results_of, shifted, simulated
 

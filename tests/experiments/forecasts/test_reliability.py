@@ -2,10 +2,10 @@
 
 import pytest
 
+from foundation_lab.analytics.run_figures.load import Load
+from foundation_lab.analytics.run_figures.outcome import Outcome
 from foundation_lab.experiments.forecasts.basis import Basis, Caution
 from foundation_lab.experiments.forecasts.reliability import trust_of
-from foundation_lab.experiments.load import Load
-from foundation_lab.experiments.outcome import Outcome
 
 
 def cautions(utilisation, in_progress=None, given=(), **options):

@@ -27,12 +27,12 @@ from foundation_lab import (
     telemetry,
 )
 from foundation_lab.agents import AgentRegistry, Coordinator, MajorityVote, Network
-from foundation_lab.experiments.cautions.coverage import lost_work, uncovered_losses
-from foundation_lab.experiments.downstream import Traced
-from foundation_lab.experiments.each_client import limits_for_each
+from foundation_lab.analytics.judging.each_client import limits_for_each
+from foundation_lab.analytics.judging.lost_work import lost_work, uncovered_losses
+from foundation_lab.analytics.run_figures.downstream import Traced
+from foundation_lab.analytics.run_figures.metrics import limits_of, metric_named
+from foundation_lab.analytics.run_figures.outcome import Outcome
 from foundation_lab.experiments.gating.gate import IncompleteGate
-from foundation_lab.experiments.metrics import limits_of, metric_named
-from foundation_lab.experiments.outcome import Outcome
 from foundation_lab.recording.work.kinds import MESSAGES, SESSIONS
 from tests.experiments.made_up import client
 

@@ -5,7 +5,7 @@ import numpy as np
 import pytest
 
 from foundation_lab import Backend, Consumer, Queue, Simulation, Workload, exponential, lab, poisson
-from foundation_lab.experiments.outcome import Outcome
+from foundation_lab.analytics.run_figures.outcome import Outcome
 from foundation_lab.recording.aggregates.sketch import Sample
 from tests.experiments.comparison.by_hand import costs, measured, over_n, served
 from tests.experiments.made_up import client, shifted

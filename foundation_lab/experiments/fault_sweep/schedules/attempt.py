@@ -14,12 +14,12 @@ from typing import TYPE_CHECKING, Any, NamedTuple, cast
 
 from msgspec.structs import replace
 
+from foundation_lab.analytics.run_figures.outcome import Outcome
 from foundation_lab.errors import SimulationFailed
 from foundation_lab.experiments.failures import error_text, line_of
 from foundation_lab.experiments.fault_sweep.schedules.habits import Cue, multiplies
 from foundation_lab.experiments.fault_sweep.search import Probe
 from foundation_lab.experiments.models.function import FunctionModel
-from foundation_lab.experiments.outcome import Outcome
 from foundation_lab.faults import Fault
 from foundation_lab.faults.injection import schedule_faults
 from foundation_lab.faults.targets import targets_named

@@ -9,13 +9,13 @@ from typing import TYPE_CHECKING, Final
 
 import polars as pl
 
+from foundation_lab.analytics.run_figures.metrics import Limit
 from foundation_lab.documents.card import Card
 from foundation_lab.documents.frames import with_units
 from foundation_lab.documents.result import Result
 from foundation_lab.documents.table import Column, Table
 from foundation_lab.experiments.fault_sweep.result import row_of, with_test
 from foundation_lab.experiments.fault_sweep.wording import PARTIAL
-from foundation_lab.experiments.metrics import Limit
 from foundation_lab.prose import Note, code, sentence
 from foundation_lab.units.formatting import count_text, duration_text, first_few
 from foundation_lab.units.values import COUNT, SECONDS, TEXT

@@ -24,11 +24,11 @@ from functools import partial
 from itertools import count, islice
 from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias
 
+from foundation_lab.analytics.run_figures.metrics import Limit
 from foundation_lab.experiments.fault_sweep.schedules.attempt import Attempt, Plan, drawn, replayed
 from foundation_lab.experiments.fault_sweep.schedules.habits import Cue, Dice, Habit, multiplies
 from foundation_lab.experiments.fault_sweep.search import Probe
 from foundation_lab.experiments.fault_sweep.trial import misses_beyond
-from foundation_lab.experiments.metrics import Limit
 from foundation_lab.experiments.shrinking import BUDGET, broken_at, without_spare_faults
 from foundation_lab.faults.as_code import as_code
 from foundation_lab.simulation.streams import Streams
@@ -37,10 +37,10 @@ from foundation_lab.units.formatting import count_text
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
+    from foundation_lab.analytics.run_figures.outcome import Outcome
     from foundation_lab.experiments.fault_sweep.cells import Timing
     from foundation_lab.experiments.fault_sweep.runner import Runner
     from foundation_lab.experiments.fault_sweep.schedules.menu import Kind
-    from foundation_lab.experiments.outcome import Outcome
     from foundation_lab.faults import Fault
 
 Rule: TypeAlias = str | Limit

@@ -13,8 +13,8 @@ from foundation_lab.analytics.objectives.indicators.doubts import doubt_on
 from foundation_lab.analytics.objectives.indicators.readings import Meter
 from foundation_lab.analytics.objectives.indicators.subjects import Unmeasurable
 from foundation_lab.analytics.objectives.judge import Reading
+from foundation_lab.analytics.run_figures.resources import OF_SERVICES
 from foundation_lab.errors import UnknownName
-from foundation_lab.experiments.resources import OF_SERVICES
 from foundation_lab.measures.metrics import METRICS
 from foundation_lab.recording.aggregates.sketch import Sample
 from foundation_lab.recording.failures.cautions import cautions_on_failures
@@ -29,7 +29,7 @@ from foundation_lab.telemetry import catalogue
 if TYPE_CHECKING:
     from collections.abc import Container, Iterable
 
-    from foundation_lab.experiments.outcome import Outcome
+    from foundation_lab.analytics.run_figures.outcome import Outcome
 
 REQUESTED: Final = "requested:"
 """The prefix of the sample behind a requested percentile."""

@@ -12,8 +12,8 @@ from typing import TYPE_CHECKING, Final
 import numpy as np
 from msgspec.structs import replace
 
-from foundation_lab.analytics.run_tables.aggregates import counted_stream
 from foundation_lab.analytics.streams.account import Account, Client, client_of
+from foundation_lab.analytics.streams.counted import counted_stream
 from foundation_lab.measures.items import Items, State
 from foundation_lab.measures.measure import measure
 from foundation_lab.measures.periods import started_in
@@ -30,9 +30,9 @@ from foundation_lab.telemetry.events import queue, server
 if TYPE_CHECKING:
     from collections.abc import Container, Iterator
 
-    from foundation_lab.experiments.layout import Layout
     from foundation_lab.recording.aggregates.summaries import ServiceSummary
     from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.scenario_layout import Layout
     from foundation_lab.telemetry.event import Event
 
 FROM_PUBLISHING: Final = (

@@ -9,11 +9,11 @@ import msgspec
 import numpy as np
 import polars as pl
 
+from foundation_lab.analytics.run_figures.resources import Rows
 from foundation_lab.analytics.stats.autocorrelation import correlation_time
 from foundation_lab.analytics.stats.intervals import FEWEST_INDEPENDENT, is_too_short
 from foundation_lab.analytics.streams.backlog import is_served_in_batches
 from foundation_lab.analytics.streams.ledger import items_of
-from foundation_lab.experiments.resources import Rows
 from foundation_lab.recording.aggregates.aggregates import Aggregates
 from foundation_lab.recording.spans import with_service
 from foundation_lab.recording.work.from_aggregates import MESSAGES, REQUESTS, trails_with_open_work
@@ -25,10 +25,10 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from foundation_lab.analytics.streams.account import Account
-    from foundation_lab.experiments.layout import Layout
     from foundation_lab.measures.items import Items
     from foundation_lab.recording.aggregates.sketch import Floats
     from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.scenario_layout import Layout
 
 _QUIET: Final = 0.6
 """Below this utilisation, a single server forgets its empty start within 15 requests."""

@@ -20,14 +20,13 @@ from typing import Final, NamedTuple, TypeGuard
 
 from foundation_lab.analytics.objectives.judge import NOTABLE_SHARE, is_more_than, is_within
 from foundation_lab.analytics.objectives.verdicts import Verdict
+from foundation_lab.analytics.run_figures.consumers import consumer_name
+from foundation_lab.analytics.run_figures.downstream import OF_AGENTS, Traced
+from foundation_lab.analytics.run_figures.journeys import uses_name
+from foundation_lab.analytics.run_figures.metrics import Limit
+from foundation_lab.analytics.run_figures.outcome import Outcome
 from foundation_lab.analytics.streams.account import Client
 from foundation_lab.analytics.streams.backlog import Backlog, is_backlog_in_queue
-from foundation_lab.experiments.cautions.failed_runs import on_unserved_requests
-from foundation_lab.experiments.consumers import consumer_name
-from foundation_lab.experiments.downstream import OF_AGENTS, Traced
-from foundation_lab.experiments.journeys import uses_name
-from foundation_lab.experiments.metrics import Limit
-from foundation_lab.experiments.outcome import Outcome
 from foundation_lab.prose import Note, code, of_stream
 from foundation_lab.recording.objectives import names
 from foundation_lab.recording.work.kinds import JOURNEYS, LEADERLESS, MESSAGES, REQUESTS, SESSIONS
@@ -98,8 +97,8 @@ def uncovered_losses(runs: Collection[Outcome], limits: Sequence[Limit]) -> list
     return [*filter(None, [*of_parts.values(), *of_journeys]), *_background_backlogs(runs, cover)]
 
 
-def unserved_at_resources(runs: Collection[Outcome], limits: Sequence[Limit]) -> list[str]:
-    """Return the cautions on SimPy resources and stores that no limit covers."""
+def without_limited_resources(runs: Collection[Outcome], limits: Sequence[Limit]) -> list[Outcome]:
+    """Return the figures of the SimPy resources and stores whose unserved work no limit covers."""
     cover = _Cover(runs, limits)
     covered = {each.whose for each in cover.bounds if each.key.startswith(_COUNTS_THE_UNSERVED)}
     has_success_limit = any(each.covers_failures for each in cover.bounds)
@@ -110,13 +109,12 @@ def unserved_at_resources(runs: Collection[Outcome], limits: Sequence[Limit]) ->
         is_queue = f"{resource}.taken_share" in run.figures
         return resource not in covered and (is_queue or not has_success_limit)
 
-    uncovered = [
+    return [
         Outcome(
             figures={name: run.figures[name] for name in run.figures if is_uncovered(name, run)}
         )
         for run in runs
     ]
-    return list(on_unserved_requests({"": uncovered}))
 
 
 def declared_limits(runs: Iterable[Outcome], *, with_period: bool) -> list[Limit]:

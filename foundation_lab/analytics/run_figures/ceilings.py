@@ -25,8 +25,8 @@ from foundation_lab.units.instants import equal, reached
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
+    from foundation_lab.analytics.run_figures.outcome import Outcome
     from foundation_lab.analytics.streams.account import Client
-    from foundation_lab.experiments.outcome import Outcome
     from foundation_lab.recording.recording import Recording
     from foundation_lab.telemetry.event import Event
 

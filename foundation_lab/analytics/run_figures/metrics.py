@@ -20,6 +20,11 @@ from foundation_lab.analytics.objectives.judge import (
     judge,
     objection,
 )
+from foundation_lab.analytics.run_figures import journeys
+from foundation_lab.analytics.run_figures.ceilings import ceiling_of
+from foundation_lab.analytics.run_figures.outcome import BUILT_IN, LATENCY, RESULT, Figure, Outcome
+from foundation_lab.analytics.run_figures.requested import REQUESTED
+from foundation_lab.analytics.run_figures.resources import OF_SERVICES, is_further
 from foundation_lab.analytics.streams.account import Client
 from foundation_lab.analytics.streams.latency import known_figures
 from foundation_lab.analytics.streams.significance import (
@@ -28,11 +33,6 @@ from foundation_lab.analytics.streams.significance import (
     latency_difference,
 )
 from foundation_lab.errors import UnknownName, nearest
-from foundation_lab.experiments import journeys
-from foundation_lab.experiments.ceilings import ceiling_of
-from foundation_lab.experiments.outcome import BUILT_IN, LATENCY, RESULT, Figure, Outcome
-from foundation_lab.experiments.requested import REQUESTED
-from foundation_lab.experiments.resources import OF_SERVICES, is_further
 from foundation_lab.measures import metrics as definitions
 from foundation_lab.measures.measure import measure, measure_tally
 from foundation_lab.measures.open_figures import bounds_of, gap_between, with_numbers
