@@ -2,8 +2,13 @@
 
 import json
 import pickle
-from typing import ClassVar
+from datetime import timedelta
+from decimal import Decimal
+from fractions import Fraction
+from typing import Any, ClassVar
 
+import numpy as np
+import pandas as pd
 import pytest
 import simpy
 from msgspec.structs import replace
@@ -33,6 +38,12 @@ class Printer(fl.CustomService):
 
 class Jam(fl.SlowDown, frozen=True, kw_only=True):
     kind: ClassVar[str] = "paper_jam"
+
+
+class Labelled(fl.Pause, frozen=True, kw_only=True):
+    """The fields that a user adds are not converted."""
+
+    extra: Any = 1.0
 
 
 def office(seed=1, *, own=True, written=(), slots=2):
@@ -169,9 +180,47 @@ def test_code_of_a_fault_restores_it(fault):
     assert from_code(as_code(fault)) == fault
 
 
+NUMBERS = [1, 1.0, np.float32(1), np.float64(1), np.int64(1), Decimal(1), Fraction(1)]
+LENGTHS = [*NUMBERS, "1s", timedelta(seconds=1), pd.Timedelta("1s"), np.timedelta64(1, "s")]
+FIELDS = [
+    (fl.SlowDown, "db", "factor", NUMBERS),
+    (fl.ErrorRate, "db", "rate", NUMBERS),
+    (fl.CapacityLoss, "db", "share", NUMBERS),
+    (fl.LoadStep, "web", "factor", NUMBERS),
+    (fl.Hang, "db", "probability", NUMBERS),  # 1 equals the default, but is recorded differently
+    (fl.Latency, "db", "delay", [*LENGTHS, *map(fl.exponential, LENGTHS), fl.empirical([1.0, 2])]),
+    (fl.Reset, "db", "after", LENGTHS),
+    (fl.LostResponse, "db", "detect_after", LENGTHS),
+    (Labelled, "db", "extra", [*LENGTHS, [np.int8(1), 2.0], {"a": (Decimal("0.10"),)}]),
+]
+
+
+@pytest.mark.parametrize(("kind", "service", "field", "values"), FIELDS)
+def test_saved_faults_reproduce_whatever_their_numbers_types(
+    kind, service, field, values, tmp_path
+):
+    faults = [
+        kind(service=np.str_(service), start=1.0 + n / 4, duration="200ms", **{field: value})
+        for n, value in enumerate(values)
+    ]
+    run = lab.run(office, until=5, inject=faults, faults=False)
+    assert len(injected(run)) == len(values)
+    run.save(tmp_path / "run")
+    assert lab.run(tmp_path / "run", office).digest == run.digest
+
+
+def test_saved_sweep_reproduces_a_whole_float(tmp_path):
+    crash = fl.Crash(service="db", start=2, down_for=2.0)
+    swept = lab.sweep(office, seeds=1, until=6, inject=[crash], out=tmp_path, **QUIET)
+    assert lab.load(tmp_path, office).recording(0).digest == swept.frame["digest"].item()
+
+
 @pytest.mark.parametrize(
     "text",
-    ["print('x')", "Pause(start=len('a'))", "Pause(1)", "Pause(", "3", "Exponential(mean=1)"],
+    [
+        *["print('x')", "Pause(start=len('a'))", "Pause(1)", "Pause(", "3", "Exponential(mean=1)"],
+        *["Pause(start=np.load('a'))", "Pause(start=Decimal('a'))", "Pause(start=Fraction('1'))"],
+    ],
 )
 def test_other_code_is_not_a_fault(text):
     assert from_code(text) is None

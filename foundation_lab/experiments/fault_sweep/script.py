@@ -19,7 +19,7 @@ import msgspec
 from foundation_lab.distributions.from_scipy import is_scipy
 from foundation_lab.experiments.arguments import scalar, secrets_in
 from foundation_lab.faults import Fault
-from foundation_lab.faults.as_code import arguments_of, as_code
+from foundation_lab.faults.as_code import argument_code, arguments_of
 from foundation_lab.faults.fault import SCHEDULE
 
 if TYPE_CHECKING:
@@ -136,7 +136,7 @@ class Script:
     def _of_fault(self, name: str, value: object) -> str:
         """Return an argument of a fault. Its name stands for a secret, or a value without code."""
         if isinstance(value, float):
-            return as_code(value)
+            return argument_code(name, value)
         if name == "groups" and isinstance(value, tuple):
             return self.code([list(group) for group in value])
         if name not in SCHEDULE and secrets_in(name, value):

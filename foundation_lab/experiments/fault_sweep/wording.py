@@ -90,7 +90,7 @@ def fault_text(fault: Fault) -> str:
 
 def parameters_text(fault: Fault) -> str:
     """Return the settings of a fault that are not its defaults, its target or its time."""
-    arguments = arguments_of(fault).items()
+    arguments = [(key, text.removesuffix(".0")) for key, text in arguments_of(fault).items()]
     return without_secrets(
         ", ".join(f"{key}={text}" for key, text in arguments if key not in {*SCHEDULE, "groups"})
     )
