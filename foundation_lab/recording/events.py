@@ -37,6 +37,7 @@ from foundation_lab.recording.storage.columns import kind_of
 from foundation_lab.recording.storage.digest import DERIVED, digest_of
 from foundation_lab.recording.storage.dtypes import KINDS, SPINE
 from foundation_lab.recording.storage.namesakes import merged
+from foundation_lab.recording.storage.numeric_texts import NumericText, WithNumbers
 from foundation_lab.recording.storage.parquet_folder import (
     Integrity,
     versions,
@@ -44,7 +45,7 @@ from foundation_lab.recording.storage.parquet_folder import (
 )
 from foundation_lab.recording.storage.parts import FolderPart, MemoryPart, parts_of
 from foundation_lab.recording.time_arguments import reads_times, seconds_for
-from foundation_lab.recording.time_units import marked_as_seconds
+from foundation_lab.recording.time_units import DURATIONS, marked_as_seconds
 from foundation_lab.recording.traces.attributes import with_attributes
 from foundation_lab.recording.traces.failures import with_root_errors, with_roots_of_requests
 from foundation_lab.recording.work.declared.open_spans import open_requests_or_spans
@@ -53,8 +54,9 @@ from foundation_lab.recording.work.estimates import estimates_in
 from foundation_lab.recording.work.followed_rows import followed_rows
 from foundation_lab.recording.work.kinds import REQUESTS, SESSIONS, Work, main_work, stream_named
 from foundation_lab.recording.work.period import period_between
-from foundation_lab.telemetry.event import catalogue, fields_of, is_dotted
+from foundation_lab.telemetry.event import NAMESPACE, catalogue, fields_of, is_dotted
 from foundation_lab.telemetry.pattern import (
+    StoredName,
     class_of_table,
     dotted,
     full_name,
@@ -66,6 +68,7 @@ from foundation_lab.telemetry.pattern import (
 )
 from foundation_lab.telemetry.shared_names import warn_of_shared_names
 from foundation_lab.units.clock import Clock, clock_in
+from foundation_lab.units.model_time import to_seconds
 from foundation_lab.units.quantities import Seconds, seconds
 
 if TYPE_CHECKING:
@@ -98,6 +101,8 @@ class Events:
         versions: Package versions that the run used. Defaults to the installed versions.
         keep_alive: An object that must stay alive for as long as the parts are read.
     """
+
+    _shows_texts = False
 
     def __init__(
         self,
@@ -147,7 +152,12 @@ class Events:
         self._require_intact()
         if not self._parts:
             return pl.DataFrame(schema=SPINE).lazy()
-        return self._query([part.spine() for part in self._parts])
+        spine = self._query([part.spine() for part in self._parts])
+        for name, facts in self._tables.items():
+            if "duration" in facts.may_be_numeric and "duration" in self._numeric_texts(name):
+                durations = self.lazy_table(StoredName(name)).select("sequence", "duration")
+                spine = spine.update(durations.cast({"duration": pl.Float64}), on="sequence")
+        return spine
 
     def frame(self, event: EventName, columns: Sequence[str] | None = None) -> pl.DataFrame:
         """Return the events that match a name or pattern; see `Recording.frame`."""
@@ -162,7 +172,7 @@ class Events:
         return dataframes.handed_out(rows)
 
     def _frame_of_event(self, name: str, columns: Sequence[str] | None) -> pl.DataFrame:
-        parts = [part for part in self._parts if name in part.tables]
+        parts = self._parts_with(name)
         if not parts and name not in catalogue:
             return NoRows(schema=self._columns(name, columns))
         if columns and not parts:
@@ -204,7 +214,7 @@ class Events:
         return frame if columns is None else frame.select(columns)
 
     def _lazy_frame_of_event(self, name: str, columns: Sequence[str] | None = None) -> pl.LazyFrame:
-        parts = [part for part in self._parts if name in part.tables]
+        parts = self._parts_with(name)
         if not parts:
             return self._columns(name, columns).to_frame().lazy()
         self._require_intact(name)
@@ -236,7 +246,8 @@ class Events:
             return self._merged_batches(event, self.lazy_frame(event, columns).collect_schema())
         name = None if event is None else self._name_of(event)
         self._require_intact()
-        return batches_of(self._parts, name, self._columns(name, columns))
+        parts = self._parts if name is None else self._parts_with(name)
+        return batches_of(parts, name, self._columns(name, columns))
 
     def _merged_batches(self, event: EventName, schema: pl.Schema) -> Iterator[pl.DataFrame]:
         rows = self.lazy_frame(event)
@@ -250,13 +261,13 @@ class Events:
         """Return the column names and types of `lazy_table`, without reading any rows."""
         name = self._name_of(event)
         self._require_intact(name)
-        return self._schema(name)
+        return _schema_of(self._parts_with(name), name)
 
     def lazy_table(self, event: EventName) -> pl.LazyFrame:
         """Return a lazy frame with only `sequence` and the fields of an event that occurred."""
         name = self._name_of(event)
         self._require_intact(name)
-        return self._query([part.table(name) for part in self._parts if name in part.tables])
+        return self._query([part.table(name) for part in self._parts_with(name)])
 
     # -- Counts and digest ---------------------------------------------------------------------
 
@@ -293,6 +304,7 @@ class Events:
                     facts.deterministic,
                     tuple(sorted({*before.json, *facts.json})),
                     facts.call_part,
+                    tuple(sorted({*before.may_be_numeric, *facts.may_be_numeric})),
                 )
         return dict(sorted(known.items()))
 
@@ -980,12 +992,42 @@ class Events:
         if self._integrity is not None:
             self._integrity.require(names, self.verify)
 
-    def _schema(self, name: str) -> pl.Schema:
-        schemas = [part.schema(name) for part in self._parts if name in part.tables]
-        if len(schemas) == 1:
-            return schemas[0]
-        empty = [pl.DataFrame(schema=schema) for schema in schemas]
-        return pl.concat(empty, how="diagonal_relaxed").schema
+    def _parts_with(self, name: str) -> list[Part]:
+        """Return the parts that have rows of an event, as its frames show them."""
+        parts = [part for part in self._parts if name in part.tables]
+        if parts and (fields := self._numeric_texts(name)):
+            return [WithNumbers(part, fields) for part in parts]
+        return parts
+
+    def _numeric_texts(self, name: str) -> dict[str, NumericText]:
+        """Return the fields of a recorded event that hold `Decimal` or `timedelta` values."""
+        if not self._may_have_numeric_texts(name):
+            return {}
+
+        def find() -> dict[str, NumericText]:
+            texts, found = self._as_stored(name).lazy_table(StoredName(name)), {}
+            for field in self._tables[name].may_be_numeric:
+                if (reading := NumericText.of(texts.select(field))) is None:
+                    continue
+                found[field] = reading
+                if field in DURATIONS and not reading.is_duration:
+                    found[field] = reading._replace(scale=to_seconds(1.0, self.facts.time_unit))
+            return found
+
+        return remembered(self, (NumericText, name), find)
+
+    def _as_stored(self, name: str) -> Events:
+        """Return the recording with the `_numeric_texts` of an event as their exact text."""
+        if name not in self._counts or not self._may_have_numeric_texts(name):
+            return self
+        stored = Events(self._parts, self.facts, keep_alive=self._keep_alive)
+        stored._integrity, stored._digest, stored._shows_texts = self._integrity, self._digest, True
+        return stored
+
+    def _may_have_numeric_texts(self, name: str) -> bool:
+        if not self._tables[name].may_be_numeric or self.facts.files or self._shows_texts:
+            return False
+        return not (name.startswith(f"{NAMESPACE}.") and name in catalogue)
 
     def _columns(self, name: str | None, wanted: Sequence[str] | None = None) -> pl.Schema:
         """Return the types of some or all columns of an event's frame, or of `events`."""
@@ -1008,7 +1050,7 @@ class Events:
         """Return the rows as a folder stores them, `without` some spine columns; check no file."""
         spine = pl.Schema({name: dtype for name, dtype in SPINE.items() if name not in without})
         return {
-            name: batches_of(self._parts, name, self._schema(name) if name else spine)
+            name: batches_of(self._parts, name, _schema_of(self._parts, name) if name else spine)
             for name in (None, *self.counts)
         }
 
@@ -1037,6 +1079,14 @@ class _Holder:
 @lru_cache
 def _without_rows(*columns: tuple[str, pl.DataType]) -> pl.DataFrame:
     return pl.Schema(columns).to_frame()
+
+
+def _schema_of(parts: list[Part], name: str) -> pl.Schema:
+    schemas = [part.schema(name) for part in parts if name in part.tables]
+    if len(schemas) == 1:
+        return schemas[0]
+    empty = [pl.DataFrame(schema=schema) for schema in schemas]
+    return pl.concat(empty, how="diagonal_relaxed").schema
 
 
 def _one(frames: list[pl.LazyFrame]) -> pl.LazyFrame:

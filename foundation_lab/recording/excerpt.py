@@ -171,7 +171,7 @@ class _Excerpt:
         return self._spine.lazy()
 
     def schema(self, name: str) -> pl.Schema:
-        return self._whole.schema(name)
+        return self._whole._as_stored(name).schema(name)
 
     def table(self, name: str) -> pl.LazyFrame:
         if name not in self._read:
@@ -184,11 +184,12 @@ class _Excerpt:
         return self._read[name].lazy()
 
     def _rows(self, name: str, sequences: pl.Series) -> pl.DataFrame:
-        if self._whole._in_memory is not None:  # the recorder's columns are converted in batches
-            batches = self._whole.batches(StoredName(name), self.schema(name).names())
+        whole = self._whole._as_stored(name)
+        if whole._in_memory is not None:  # the recorder's columns are converted in batches
+            batches = whole.batches(StoredName(name), self.schema(name).names())
             return pl.concat(_rows_of(batch, sequences) for batch in batches)
         sequence = pl.col("sequence")
-        near = self._whole.lazy_table(name).filter(sequence.is_between(sequences[0], sequences[-1]))
+        near = whole.lazy_table(name).filter(sequence.is_between(sequences[0], sequences[-1]))
         return near.filter(sequence.is_in(sequences.implode())).collect(engine="streaming")
 
     def frame(self, name: str, columns: Sequence[str] | None = None) -> pl.LazyFrame:

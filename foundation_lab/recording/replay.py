@@ -101,7 +101,7 @@ def records(
 def _of(
     recording: Events, name: str, since: int, before: int | None, most: int | None
 ) -> Iterator[Record]:
-    rows = _between(recording.frame(StoredName(name)), since, before, most)
+    rows = _between(recording._as_stored(name).frame(StoredName(name)), since, before, most)
     if rows.is_empty():
         return
     fields = [column for column in rows.columns if column not in STAMPS]

@@ -31,7 +31,7 @@ if TYPE_CHECKING:
     from foundation_lab.recording.schema import Facts, TableFacts
     from foundation_lab.recording.storage.parts import Part
 
-_DURATIONS: Final = ("duration", "wait", "hold", ABANDONED_FOR)
+DURATIONS: Final = ("duration", "wait", "hold", ABANDONED_FOR)
 """The fields that analyses read as durations. A model's other fields stay as they are."""
 
 CLOCK_UNIT: Final = "simpy_clock_unit"
@@ -142,7 +142,7 @@ class _InSeconds:
 def _durations_in(part: Part, event: str) -> list[str]:
     """Return the fields that are measured on the model's clock, and state no unit of their own."""
     schema, units = part.schema(event), part.tables[event].units
-    numeric = (name for name in _DURATIONS if name in schema and schema[name].is_numeric())
+    numeric = (name for name in DURATIONS if name in schema and schema[name].is_numeric())
     return [name for name in numeric if units.get(name) not in SECONDS_IN]
 
 

@@ -51,7 +51,8 @@ def recorded_rows(recording: Events, event: str, wanted: Wanted) -> Rows | None:
     tables, parts, sequences = recording.tables, [], []
     for name in stored_names(event, tables):
         fields = (wanted.texts | wanted.numbers) & (recording.schema(name).keys() - {*STAMPS})
-        frame = recording.lazy_frame(StoredName(name)).select("sequence", "time", *fields).collect()
+        stored = recording._as_stored(name).lazy_frame(StoredName(name))  # labels keep their digits
+        frame = stored.select("sequence", "time", *fields).collect()
         rows = empty_rows(frame["time"].to_numpy())
         for field in wanted.texts:
             values = frame[field] if field in fields else None

@@ -12,11 +12,14 @@ import math
 import struct
 from collections.abc import Sequence
 from contextlib import suppress
+from datetime import timedelta
+from decimal import Decimal
 from numbers import Integral, Real
 from typing import Any, Final, get_args, get_origin
 
 from foundation_lab._core import accelerated
 from foundation_lab.errors import FoundationLabError
+from foundation_lab.recording.storage.numbers import plain_duration
 from foundation_lab.telemetry.masking import without_passwords
 
 NO_CODE: Final = 2**32 - 1
@@ -259,6 +262,8 @@ def append_bytes(buffer: bytearray, data: bytes) -> None:
 def kind_of(annotation: Any) -> str:
     """Return the column kind for a Python type; raise `TypeError` if no column supports it."""
     kind = _KINDS.get(get_origin(annotation) or annotation)
+    if kind is None and isinstance(annotation, type) and issubclass(annotation, Real | timedelta):
+        kind = "float"  # such as `Fraction`
     if kind is None or (kind == "list" and get_args(annotation) != (str, ...)):
         raise TypeError(
             f"Fields of type {annotation!r} cannot be recorded. Available: {', '.join(_NAMES)}"
@@ -268,6 +273,12 @@ def kind_of(annotation: Any) -> str:
 
 class Frozen(str):
     """A list or a mapping as JSON text."""
+
+    __slots__ = ()
+
+
+class FrozenNumber(Frozen):
+    """The JSON text of a `Decimal` or a `timedelta`, which frames show as a number."""
 
     __slots__ = ()
 
@@ -304,13 +315,25 @@ NULLS = {"float": NO_FLOAT, "int": NO_INT, "uint": NO_UINT, "bool": NO_FLAG}
 NUMBERS: Final = frozenset({"float", "int", "uint"})
 """The kinds of numeric columns."""
 _KINDS = {float: "float", int: "int", bool: "bool", str: "str", tuple: "list", dict: "json"}
-_NAMES = ("float", "int", "bool", "str", "tuple[str, ...]", "dict[str, Any]")
+_KINDS[Decimal] = "float"
+_NAMES = (
+    "float",
+    "int",
+    "Decimal",
+    "timedelta",
+    "bool",
+    "str",
+    "tuple[str, ...]",
+    "dict[str, Any]",
+)
 _FLAGS = frozenset({True, False, None})
 
 
 def _plain(value: Any) -> Any:
     if isinstance(value, set | frozenset):
         return sorted(value, key=canonical_json)
+    if (value := plain_duration(value)) is None:
+        return None
     if isinstance(value, Real):
         return int(value) if isinstance(value, Integral) else float(value)
     text = str(value)

@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 # A value without a column type of its own is stored as the JSON string of its `str`, with the
 # quotes: Decimal("9.50") is '"9.50"', and timedelta(seconds=-1) is '"-1 day, 23:59:59"'.
 # pandas writes the same duration as '-1 days +23:59:59'.
-_NUMBER: Final = r'^"?([-+]?(?:[0-9]+\.?[0-9]*|\.[0-9]+)(?:[eE][-+]?[0-9]+)?)"?$'
+_NUMBER: Final = r'^"?([-+]?(?:[0-9]+\.?[0-9]*|\.[0-9]+)(?:[eE][-+]?[0-9]+)?|[-+]?Infinity)"?$'
 _DURATION: Final = r'^"(?:(-?[0-9]+) days?,? \+?)?([0-9]+):([0-9]{2}):([0-9]{2}(?:\.[0-9]+)?)"$'
 _SECONDS_PER_GROUP: Final = (86_400, 3_600, 60, 1)
 
@@ -44,10 +44,9 @@ def numbers_of(values: pl.Series) -> pl.Series:
     return numbers.zip_with(numbers.is_not_null(), days.fill_null(0) + hours + minutes + seconds)
 
 
-def are_durations(values: pl.Series) -> bool:
+def are_durations(texts: pl.Series) -> bool:
     """Return whether a recorded field holds `timedelta` values, which are read as seconds."""
-    first = next(iter(values.drop_nulls().head(1)), None)
-    return isinstance(first, str) and re.fullmatch(_DURATION, first) is not None
+    return texts.str.contains(_DURATION).any()
 
 
 def number_in(text: str) -> float | None:

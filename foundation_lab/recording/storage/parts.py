@@ -62,6 +62,7 @@ class MemoryPart:
                 deterministic=recorder.tables[name].deterministic,
                 json=recorder.tables[name].mappings,
                 call_part=recorder.tables[name].call_part,
+                numeric=tuple(recorder.tables[name].numeric_texts),
             )
             for name, count in self.rows.counts.items()
         }

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import re
 from collections import defaultdict
+from datetime import timedelta
+from decimal import Decimal
 from operator import attrgetter
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
@@ -17,6 +19,7 @@ from foundation_lab.recording.storage.columns import (
     Codebook,
     Column,
     Frozen,
+    FrozenNumber,
     clear_for_reuse,
     kind_of,
     kind_of_value,
@@ -26,6 +29,8 @@ from foundation_lab.recording.storage.numbers import number_in, plain_duration
 from foundation_lab.telemetry.event import Event, call_part_of, field_values, fields_of, subject_of
 from foundation_lab.telemetry.losses import text_of
 from foundation_lab.telemetry.record import AdHoc
+from foundation_lab.units.model_time import SECONDS_IN
+from foundation_lab.units.quantities import seconds
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -66,7 +71,7 @@ class TypeMismatch(NamedTuple):
                 f"has a {cls.__name__} that cannot be stored as JSON, so it was recorded as null. "
                 "Emit a number or a string instead."
             )
-        other = "objects or collections" if cls is Frozen else cls.__name__
+        other = "objects or collections" if cls in {Frozen, FrozenNumber} else cls.__name__
         return (
             f"holds {kind} values, so values of other types, such as {other}, were recorded as "
             "null. Convert all values to one type with float() or str()."
@@ -90,6 +95,7 @@ class Table:
         mutable: The positions of fields with mutable values (lists and mappings).
         call_part: The part of the event in a call, if any.
         converted: The numeric fields whose column has changed its kind; see `large_integers`.
+        numeric_texts: The JSON fields whose first value was a `FrozenNumber`; see `numbers`.
 
     Raises:
         TypeError: A field of the class is not marked, or has a type that no column supports, or
@@ -109,6 +115,7 @@ class Table:
         self.mutable: tuple[int, ...] = ()
         self.call_part = None if cls is None else call_part_of(cls)
         self.converted: set[str] = set()
+        self.numeric_texts: list[str] = []
         self._was_flushed = False
         self._emitted: set[str] = set()
         self._seen_types: dict[type, set[object]] = defaultdict(set)
@@ -249,6 +256,8 @@ class Table:
                         self.units[name] = "1"
                     if is_number or kind == "int":
                         self._numeric[name] = NumericField(kind)
+                    if isinstance(value, FrozenNumber):
+                        self.numeric_texts.append(name)
 
     def _make_room(self, name: str, values: list[Any]) -> None:
         """Change the kind of a numeric column if it would round some of these values."""
@@ -281,10 +290,9 @@ class Table:
 
     def _add_value(self, name: str, value: Any) -> list[TypeMismatch]:
         column = self.columns[name]
-        if isinstance(value, Frozen) and column.kind == "float":
-            number = number_in(value)  # sum([]) is 0, and later sums may be Decimals
-            value = value if number is None else number
         try:
+            if column.kind == "float":
+                value = _as_float(value, self.units.get(name))
             column.extend([value])
         except MemoryError:
             raise
@@ -310,6 +318,17 @@ def _as_untyped(event: Event | AdHoc) -> AdHoc:
     )
 
 
+def _as_float(value: Any, unit: str | None) -> Any:
+    """Return a duration in the unit of its field, and the number that a JSON text stands for."""
+    value = plain_duration(value)
+    if isinstance(value, timedelta):
+        return seconds(value) / SECONDS_IN.get(unit or "s", 1.0)
+    # sum([]) is 0, and later sums may be Decimals
+    if isinstance(value, Frozen) and (number := number_in(value)) is not None:
+        return number
+    return value
+
+
 def _storage_type(value: Any) -> type:
     """Return a value's type, or `bytes` for a string that UTF-8 cannot encode."""
     is_broken = issubclass(type(value), str) and _SURROGATE.search(value)
@@ -320,7 +339,11 @@ def _frozen(value: Any) -> Any:
     value = plain_duration(value)
     if isinstance(value, _SCALARS):
         return value
-    return Column(kind_of_value(value), Codebook(), optional=True).freeze(value)
+    text = Column(kind_of_value(value), Codebook(), optional=True).freeze(value)
+    is_missing = type(value).__name__ in {"NAType", "NaTType"}  # numbers may follow these
+    if isinstance(text, Frozen) and (is_missing or isinstance(value, Decimal | timedelta)):
+        return FrozenNumber(text)
+    return text
 
 
 _SURROGATE = re.compile(r"[\ud800-\udfff]")

@@ -66,7 +66,7 @@ def emit(
     ``sequence``, ``time``, ``event`` and ``process`` cannot be field names. A field keeps the type
     of its first value, and `lab.record` replaces a value of another type with null and warns.
     Numbers are stored as floats, but integers that would lose precision get a 64-bit integer
-    column. A `Decimal` or `timedelta` is stored as a string, unless the field is already numeric.
+    column. Frames show a `Decimal` as a number, and a `timedelta` in seconds.
 
     Keep ids out of event names, because a run allows only 500 names containing spaces or
     punctuation. A name cannot contain a line break, a query string or two dots in a row, and ``*``

@@ -195,7 +195,7 @@ class Subject:
         having = [name for name in names if field in self.fields([name])]
         if self._rows:
             return [value for name in having for value in self._rows.distinct(name, field)]
-        columns = [self._recording.frame(StoredName(name))[field] for name in having]
+        columns = [self._recording._as_stored(n).frame(StoredName(n))[field] for n in having]
         return [value for each in columns for value in each.unique(maintain_order=True).to_list()]
 
     def knows(self, wanted: Wanted) -> bool:
