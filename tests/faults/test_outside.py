@@ -200,7 +200,7 @@ def test_saved_faults_reproduce_whatever_their_numbers_types(
     kind, service, field, values, tmp_path
 ):
     faults = [
-        kind(service=np.str_(service), start=1.0 + n / 4, duration="200ms", **{field: value})
+        kind(service=np.str_(service), start=1.0 + n / 8, duration="100ms", **{field: value})
         for n, value in enumerate(values)
     ]
     run = lab.run(office, until=5, inject=faults, faults=False)

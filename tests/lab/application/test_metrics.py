@@ -185,7 +185,7 @@ def test_query_warns_about_a_number_that_is_used_as_a_label():
             query("sum by (status) (shop_paid_total)", source, until=0)
 
 
-@pytest.mark.parametrize("fields", [{"amount": pd.NA}, {"measurements": {"amount": pd.NA}}])
+@pytest.mark.parametrize("fields", [{"amount": pd.NA}, {"amount": "free"}])
 def test_value_that_does_not_fit_is_recorded_as_null(fields):
     def record():
         with lab.record() as runs:
