@@ -10,7 +10,6 @@ from foundation_lab import lab
 from foundation_lab.agents import AgentRegistry, Coordinator, MajorityVote, Network
 from foundation_lab.cli.app import app
 from foundation_lab.errors import InvalidFile, InvalidRecording, UnknownName
-from foundation_lab.simulation.mistakes import UncalledFunction
 
 pytestmark = pytest.mark.filterwarnings("error")
 
@@ -84,34 +83,6 @@ def test_a_wrong_call_inside_a_handler_is_not_blamed_on_its_parameters():
     with pytest.raises(TypeError) as caught:
         built(lambda s: s.consume(lambda _: s.db.request(1))).run(2)
     assert "lambda message:" not in str(vars(caught.value))
-
-
-@pytest.mark.parametrize(
-    "setup",
-    [
-        lambda s: s.consume(lambda _: s.db.request),
-        lambda s: s.send(lambda: [s.db.request(), s.db.request()]),
-    ],
-    ids=["function", "list"],
-)
-def test_work_that_is_returned_but_never_started_warns(setup):
-    with pytest.warns(UncalledFunction):
-        lab.run(built(setup), until=2)
-
-
-@pytest.mark.parametrize(
-    "setup",
-    [
-        lambda s: s.consume(lambda _: print),
-        lambda s: s.send(list),
-        lambda s: s.send(lambda: [(letter for letter in "data")]),
-        lambda s: s.send(lambda: [call := s.db.request(), s.sim.process(call)]),
-    ],
-    ids=["function", "empty", "data", "started later"],
-)
-def test_other_return_values_do_not_warn(setup, recwarn):
-    lab.run(built(setup), until=2)
-    assert not recwarn.list
 
 
 @pytest.mark.parametrize("kind", [fl.Resource, fl.Store, fl.Container])

@@ -6,7 +6,11 @@ import os
 import sys
 from functools import lru_cache
 from pathlib import Path
-from typing import Final
+from typing import TYPE_CHECKING, Final
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+    from types import CodeType, FrameType
 
 PRODUCT: Final = "foundation_lab"
 
@@ -41,6 +45,23 @@ def is_own_module(name: str) -> bool:
     if location is None:
         return package not in sys.stdlib_module_names
     return not is_installed_file(location)
+
+
+def place_text(code: CodeType, line: int) -> str:
+    """Return a line of a function in words, such as ``order (shop.py:12)``."""
+    file = Path(code.co_filename)
+    is_cell = file.stem.isdigit() or file.name.startswith("<")  # Jupyter numbers its files
+    return f"{code.co_name} ({'line ' if is_cell else f'{file.name}:'}{line})"
+
+
+def place_of_users_code(stack: Iterable[tuple[FrameType, int]]) -> str:
+    """Return the last line of the user's code in a stack, as `` in order (shop.py:12)``, if any."""
+    places = [
+        place_text(frame.f_code, line)
+        for frame, line in stack
+        if not is_installed_file(frame.f_code.co_filename)
+    ]
+    return f" in {places[-1]}" if places else ""
 
 
 def _location(package: str) -> str | None:

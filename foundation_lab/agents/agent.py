@@ -633,7 +633,7 @@ class Agent(Participant):
             self._ignore(message)
             return None
         result = self.behaviour(self, message)
-        work = None if result is None else _completion(result)
+        work = None if result is None else _completion(result, self.behaviour)
         if work is not None and self._handling is message:
             self.works_alone = True
             if self.state is _IDLE:
@@ -716,10 +716,10 @@ class Agent(Participant):
         return durations.sample(self.sim.stream(f"agent.{self.agent_id}.{purpose}"))
 
 
-def _completion(result: Any) -> Any:
+def _completion(result: Any, handler: object = None) -> Any:
     """Return the generator that waits for what a handler returned; ``None`` for a plain value."""
     if result.__class__ is GeneratorType:
         return result
     if result is None or isinstance(result, (str, int, float, ProtocolSession)):
         return None
-    return waiting_for(result)
+    return waiting_for(result, handler)

@@ -137,9 +137,9 @@ def run(
         function itself was redefined, the rerun warns that it still uses the old definition.
 
         **End of the run.** The alerts from the model's watches are sent, and the recording is
-        closed. Crashed tasks, violated monitors or invariants, and calls with a missing
-        ``yield from`` are reported in one `ModelDefect` warning and stored in ``facts.defects``.
-        Likely mistakes, such as a fault that starts after the end or a real `time.sleep` in a
+        closed. Crashed tasks, violated monitors or invariants, and skipped calls and
+        waits are reported in one `ModelDefect` warning and stored in ``facts.defects``. Likely
+        mistakes, such as a fault that starts after the end or a real `time.sleep` in a background
         process, are stored in ``facts.cautions``, and also warn if they distort latency.
         Pressing Ctrl-C once stops the run early, and returns the partial recording with the status
         ``interrupted`` and a warning.
@@ -184,8 +184,7 @@ def run(
         with notifying(is_allowed=notify is not False), watching_waits():
             of_script = script_recording(scenario, seed, arguments, warm_up, time_unit)
         free_finished_runs()
-        _warn_if_interrupted(of_script.facts, pressed)
-        warn_of_lost_waits(of_script.facts.cautions)
+        _warn_of_findings(of_script.facts, pressed)
         return of_script
     _refuse_options("a .py script. Remove this argument.", arguments=arguments or None)
     if isinstance(scenario, Simulation):

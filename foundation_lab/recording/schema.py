@@ -134,7 +134,7 @@ class Defect(msgspec.Struct, frozen=True):
 
     Attributes:
         kind: ``bug`` for an exception that nothing handled, ``violation`` for a monitor's property
-            or a component's invariant, or ``unstarted`` for a call that lacks ``yield from``.
+            or a component's invariant, or ``unstarted`` for a call or a wait that was skipped.
         text: What was found, in whole sentences.
         rule: What was broken, in the same words in every run that breaks it: the name of a
             monitor's property, ``An invariant of backend 'db'``, or an exception's type and line.

@@ -31,11 +31,11 @@ def invoke(fn: Callable[[], Any]) -> Generator[Any, Any, Any]:
     except TypeError:
         a_function("fn", fn, "Pass a function that takes no arguments, such as backend.request.")
         raise
-    return result if result.__class__ is GeneratorType else waiting_for(result)
+    return result if result.__class__ is GeneratorType else waiting_for(result, fn)
 
 
-def waiting_for(result: Any) -> Generator[Any, Any, Any]:
-    """Return the generator that waits for what a function has returned; see `invoke`."""
+def waiting_for(result: Any, source: object = None) -> Generator[Any, Any, Any]:
+    """Return the generator that waits for what the function `source` returned; see `invoke`."""
     if result.__class__ is GeneratorType:
         return result
     if result is None or isinstance(result, (simpy.Event, Ongoing)):
@@ -44,6 +44,10 @@ def waiting_for(result: Any) -> Generator[Any, Any, Any]:
         return Call(result).wait()
     if hasattr(result, "send") and hasattr(result, "throw"):
         return result  # type: ignore[no-any-return]
+    if callable(result) and source is not None:
+        from foundation_lab.simulation.ending import uncalled_functions  # noqa: PLC0415  (for a fast start)
+
+        uncalled_functions.check_returned_function(source, result)
     return _settle(result)
 
 

@@ -8,19 +8,16 @@ text. They are looked up only after a run has failed, so correct models do not p
 from __future__ import annotations
 
 import re
-from inspect import GEN_CREATED, getgeneratorstate, iscoroutinefunction, isgeneratorfunction
+from inspect import GEN_CREATED, getgeneratorstate
 from traceback import walk_tb
 from types import GeneratorType
 from typing import TYPE_CHECKING, Any, Final
 from weakref import ref
 
 from foundation_lab._user_code.own_code import PRODUCT, PRODUCT_FOLDER
-from foundation_lab.errors import DoubtfulResult
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
-
-    from foundation_lab.simulation.engine import Simulation
 
 _BY_MESSAGE: Final = {
     r"missing 1 required positional argument: 'self'": (
@@ -127,10 +124,6 @@ def _for_attribute(owner: object, name: str | None) -> str | None:
     return f"Did you mean {meant[0]!r}?" if meant and "sim" in known else None
 
 
-class UncalledFunction(DoubtfulResult, RuntimeWarning):
-    """A request or handler returned its work without starting it, as in ``lambda: db.request``."""
-
-
 def unstarted_call_in(items: Sequence[object]) -> ref[Any] | None:
     """Return a weak reference to the first item, if it is a service call that has not started.
 
@@ -141,25 +134,3 @@ def unstarted_call_in(items: Sequence[object]) -> ref[Any] | None:
         return None
     is_of_a_service = first.gi_code.co_filename.startswith(str(PRODUCT_FOLDER / "services"))
     return ref(first) if is_of_a_service else None
-
-
-def warn_of_listed_calls(sim: Simulation, client: str) -> None:
-    """Warn of a request such as ``lambda: [auth.request(), db.request()]``."""
-    sim._ending.advise(
-        f"A request from {client!r} returned a list or tuple of calls, which never started. Write "
-        "a function that makes each call with 'yield from', as in 'yield from db.request()'.",
-        UncalledFunction,
-    )
-
-
-def warn_if_uncalled(sim: Simulation, subject: str, result: object, example: str) -> None:
-    """Warn if `subject` instantly returned a function that would have done the simulated work."""
-    name = getattr(result, "__name__", "function")
-    owner = getattr(result, "__self__", None)
-    is_service_call = name in {"request", "call"} and hasattr(owner, "sim")
-    if is_service_call or isgeneratorfunction(result) or iscoroutinefunction(result):
-        sim._ending.advise(
-            f"{subject} returned the function {name!r} without calling it, "
-            f"so it succeeded instantly. Add the parentheses, as in {example!r}.",
-            UncalledFunction,
-        )

@@ -13,16 +13,10 @@ from inspect import getgeneratorlocals
 from typing import TYPE_CHECKING, Any, ClassVar
 
 from foundation_lab.simulation.invocation import error_name, invoke
-from foundation_lab.simulation.mistakes import (
-    hint_for,
-    unstarted_call_in,
-    warn_if_uncalled,
-    warn_of_listed_calls,
-)
+from foundation_lab.simulation.mistakes import hint_for, unstarted_call_in
 from foundation_lab.simulation.open_work import OpenItem, stating
 from foundation_lab.telemetry import events
 from foundation_lab.telemetry.context import NO_CAUSE, Context
-from foundation_lab.units.instants import reached
 from foundation_lab.workloads.attributes import Attributes, drawing
 
 if TYPE_CHECKING:
@@ -39,7 +33,7 @@ class Ledger:
     `draw` returns the attributes of a new request, if requests have any.
     """
 
-    __slots__ = ("client", "finished", "finishes", "returns_functions", "sent", "sim", "starts")
+    __slots__ = ("client", "finished", "finishes", "sent", "sim", "starts")
 
     def __init__(
         self, sim: Simulation, client: str, draw: Callable[[], dict[str, str]] | None = None
@@ -48,7 +42,6 @@ class Ledger:
         self.client = client
         self.sent = 0
         self.finished = 0
-        self.returns_functions = False
         self.starts: Callable[[str], object] = sim.telemetry.emitting(events.request.Started)
         if draw is not None:
             self.starts = partial(_start_described, sim, draw)
@@ -90,15 +83,6 @@ def request(sim: Simulation, client: str, call: Callable[[], Any]) -> Generator[
         return (yield from entered(Ledger(sim, client), call))
 
 
-def _check_returned_function(ledger: Ledger, result: object, started: float) -> None:
-    # A client that has spent time to obtain a function, as in service discovery, means it as a
-    # value. Its instant requests are then cache hits, not missing parentheses.
-    ledger.returns_functions |= not reached(ledger.sim.now, started)
-    if not ledger.returns_functions:
-        subject = f"A request from {ledger.client!r}"
-        warn_if_uncalled(ledger.sim, subject, result, "lambda: db.request()")
-
-
 @stating(lambda own: OpenItem("requests", own["client"], float(own["started"])))
 def entered(ledger: Ledger, call: Callable[[], Any]) -> Generator[Any, Any, str]:
     """Make one request, as `request` does, and count its end in a ledger."""
@@ -109,12 +93,13 @@ def entered(ledger: Ledger, call: Callable[[], Any]) -> Generator[Any, Any, str]
     try:
         result = yield from invoke(call)
         if result is not None:
-            if callable(result):
-                _check_returned_function(ledger, result, started)
             listed = unstarted_call_in(result) if type(result) in {list, tuple} else None
             del result
             if listed is not None and listed() is None:
-                warn_of_listed_calls(sim, client)
+                sim._ending.note_skipped_work(
+                    f"A request from {client!r} returned a list or tuple of calls, which never "
+                    "started. Write a function that makes each call with 'yield from'."
+                )
     except sim.endings as error:
         failure = error
     except BaseException as error:

@@ -1,22 +1,12 @@
-"""Shows in which generators a suspended process is, and which services they work for."""
+"""Shows whose code the frames of a suspended process run, and which services they work for."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable
 from types import FrameType
-from typing import Any
 
 from foundation_lab._user_code.own_code import PRODUCT
 from foundation_lab.telemetry.real_threads import module_of
-
-
-def frames_of(process: Any) -> list[FrameType]:
-    """Return the frames of the generators that a process is in, the outermost first."""
-    frames, generator = [], getattr(process, "_generator", None)
-    while (frame := getattr(generator, "gi_frame", None)) is not None:
-        frames.append(frame)
-        generator = getattr(generator, "gi_yieldfrom", None)
-    return frames
 
 
 def is_user_code(frame: FrameType) -> bool:

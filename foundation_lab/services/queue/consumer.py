@@ -18,7 +18,6 @@ from foundation_lab.simulation.ending.foreign import warn_if_foreign
 from foundation_lab.simulation.invocation import error_name, waiting_for
 from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.simulation.kernel.waiting import Changes
-from foundation_lab.simulation.mistakes import warn_if_uncalled
 from foundation_lab.simulation.open_work import OpenItem, stating
 from foundation_lab.simulation.queues.slots import Slots
 from foundation_lab.simulation.queues.usage_log import Span
@@ -374,7 +373,9 @@ class Consumer(Service):
                 before = begin_on_behalf(telemetry, message, delivery.cause)
                 try:
                     steps = self.handler(message)
-                    yield from steps if steps.__class__ is GeneratorType else self._wait(steps)
+                    if steps.__class__ is not GeneratorType:
+                        steps = waiting_for(steps, self.handler)
+                    yield from steps
                 except sim.endings as error:
                     if worker in workers:
                         delivery.nack(requeue=not self._is_final(error), reason=error_name(error))
@@ -406,13 +407,6 @@ class Consumer(Service):
             self.queue.deliveries.revoke([delivery])
         elif delivery.timer is None and self.connection_bound:
             delivery.give_back()  # no visibility timeout would return it
-
-    def _wait(self, result: object) -> Generator[Any, Any, Any]:
-        """Return the generator that waits for what the handler returned."""
-        if callable(result):
-            subject = f"The handler of consumer {self.name!r}"
-            warn_if_uncalled(self.sim, subject, result, "lambda message: db.request()")
-        return waiting_for(result)
 
     def _loop_key(self, message: QueueMessage) -> Hashable | None:
         """Return what identifies a handled message if it can return at once, again and again."""

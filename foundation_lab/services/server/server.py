@@ -24,7 +24,7 @@ from foundation_lab.services.server.call import Eviction, ServerCall
 from foundation_lab.services.server.processor import Processor
 from foundation_lab.services.timeout import AbandonedWork
 from foundation_lab.simulation.arguments import one_of
-from foundation_lab.simulation.invocation import error_name, invoke
+from foundation_lab.simulation.invocation import error_name, waiting_for
 from foundation_lab.simulation.kernel.process import Process
 from foundation_lab.simulation.open_work import stating_call
 from foundation_lab.simulation.queues.disciplines import ticket_for
@@ -317,7 +317,7 @@ class Server(QueueingResponder):
                 try:
                     steps = handler(call)
                     if steps.__class__ is not GeneratorType:
-                        steps = _waiting_for(steps)
+                        steps = waiting_for(steps, handler)
                     result = yield from steps
                     if impairments.active:
                         yield from call._impaired(0.0)
@@ -391,8 +391,3 @@ class Server(QueueingResponder):
         self._slots.fail_all(lambda: ServiceDown(message))
         for call in self._calls:
             call._evict(message)
-
-
-def _waiting_for(result: Any) -> Generator[Any, Any, Any]:
-    """Return a generator that waits for a coroutine or an event, or returns a plain value."""
-    return invoke(lambda: result)

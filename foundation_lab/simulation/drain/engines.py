@@ -24,6 +24,7 @@ from foundation_lab.simulation.kernel.waiting import (
     blocked,
     describe_event,
 )
+from foundation_lab.simulation.open_work import frames_of
 from foundation_lab.simulation.termination import close_all
 from foundation_lab.telemetry.context import Context
 from foundation_lab.units.instants import passed
@@ -335,9 +336,4 @@ def _frames_of(worker: Any) -> list[FrameType]:
         from foundation_lab.simulation.asyncio_loop.tasks import _frames  # noqa: PLC0415  (asyncio is slow to load)
 
         return list(_frames(worker.get_coro()))
-    frames = []
-    generator: Any = worker._generator
-    while (frame := getattr(generator, "gi_frame", None)) is not None:
-        frames.append(frame)
-        generator = generator.gi_yieldfrom
-    return frames
+    return frames_of(worker)

@@ -9,9 +9,10 @@ scenarios, model functions and the `sim` fixture.
 - `active_requests`: finds the requests that a process or task is still working on.
 - `finished_runs`: frees the memory of simulations that are no longer used.
 
-Three modules detect a missing ``yield from``:
+Four modules detect work that never starts, such as a call without ``yield from``:
 
 - `user_code`: collects the functions of a model.
 - `unused_results`: finds the calls in their bytecode that could never be started.
 - `unstarted_calls`: confirms at run time that such a call was made.
+- `uncalled_functions`: finds a function that is returned instead of called.
 """

@@ -11,8 +11,10 @@ import math
 import time
 from collections import defaultdict
 from contextlib import nullcontext
+from traceback import walk_tb
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol
 
+from foundation_lab._user_code.own_code import place_of_users_code
 from foundation_lab.errors import EstimatedSuccess, ModelDefect, warn, warn_without_failing
 from foundation_lab.simulation.ending.foreign import ForeignUse
 from foundation_lab.simulation.ending.model_call import current_call
@@ -67,6 +69,7 @@ class Ending:
         rules: The number of events that tested each monitored rule; ``None`` if it forbids events.
         unsent: The callbacks that send the pending alerts of each open watch.
         defects: The defects that `conclude` has found.
+        skipped: By their text, the defects of `note_skipped_work`, which need no `conclude`.
         cpu_time_at_start: The CPU time of the process when the simulation was created.
         is_drained: Whether the simulation has been drained; see `simulation.drain`.
         is_interrupted: Whether Ctrl-C ended its latest run.
@@ -82,6 +85,7 @@ class Ending:
         self.rules: dict[str, int | None] = {}
         self.unsent: list[Callable[[], None]] = []
         self.defects: tuple[Defect, ...] = ()
+        self.skipped: dict[str, Defect] = {}
         self.cpu_time_at_start = time.process_time()
         self.is_drained = False
         self.is_interrupted = False
@@ -155,6 +159,16 @@ class Ending:
             self._advised.add(category)
             warn_without_failing(message, category)
 
+    def note_skipped_work(self, text: str) -> None:
+        """Note a call or a wait that took no virtual time, although the model meant it to."""
+        if text in self.skipped or len(self.skipped) >= _MOST_DEFECTS_PER_KIND:
+            return
+        (self.skipped[text],) = as_defects("unstarted", [text])
+        if (call := current_call()) is not None:
+            call.defects.append(self.skipped[text])
+        elif not (self.is_managed or self._sim._only_records):  # nothing will conclude it
+            self.advise(self.skipped[text].text, ModelDefect)
+
     def watch_calls(self) -> None:
         """Watch for unstarted calls in later runs, as the simulation of a model function does."""
         from foundation_lab.simulation.ending.unstarted_calls import CallWatch
@@ -189,6 +203,7 @@ class Ending:
             *self._bugs(),
             *as_defects("violation", [*self._violated_rules(), *self._violated_invariants()]),
             *as_defects("unstarted", self._calls.unstarted() if self._calls else ()),
+            *self.skipped.values(),
         ]
         new = tuple(defect for defect in found if defect not in self.defects)
         self.defects += new
@@ -311,15 +326,4 @@ def _error_text(error: Exception) -> str:
 
 
 def _where(error: Exception) -> str:
-    """Format the innermost frame of user code in an exception's traceback, if there is one."""
-    from traceback import walk_tb
-
-    from foundation_lab._user_code.own_code import is_installed_file
-    from foundation_lab.simulation.ending.unstarted_calls import place_text
-
-    places = [
-        place_text(frame.f_code, line)
-        for frame, line in walk_tb(error.__traceback__)
-        if not is_installed_file(frame.f_code.co_filename)
-    ]
-    return f" in {places[-1]}" if places else ""
+    return place_of_users_code(walk_tb(error.__traceback__))

@@ -3,7 +3,8 @@
 A finding is a `Caution` in the run's facts. It changes no verdict and no digest. Whether it also
 deserves a Python warning depends on its kind:
 
-- A wait that takes no virtual time makes latencies too low, so it always warns.
+- A real sleep in the background may be meant to take virtual time, so it always warns. Inside
+  measured work it is a defect instead, as is a wait that was never yielded.
 - A fault that never acts leaves the metrics correct, and is the normal result of shortening a run
   with ``until=``. Only a passing gate warns of it, because that seems to vouch for the fault.
 - A cache without keys may be meant to hold one value, so likewise only a passing gate warns of it.
@@ -14,32 +15,38 @@ deserves a Python warning depends on its kind:
 from __future__ import annotations
 
 import math
+import sys
 import threading
 from contextlib import contextmanager
 from dataclasses import dataclass
+from traceback import walk_stack
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 from weakref import WeakSet
 
+from foundation_lab._user_code.own_code import PRODUCT, place_of_users_code
 from foundation_lab.errors import DoubtfulResult, warn_without_failing
+from foundation_lab.telemetry.context import NO_CAUSE
 from foundation_lab.units.instants import reached
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
+    from types import FrameType
+
+    from simpy import Event
 
     from foundation_lab.recording.schema import Caution
     from foundation_lab.simulation.engine import Simulation
+    from foundation_lab.telemetry.bus import Telemetry
 
 _MOST_NAMED: Final = 3
 """The faults, processes or lines that a caution names, so that it stays one sentence."""
+
+_HANDLE_MESSAGES: Final = {f"{PRODUCT}.agents.agent", f"{PRODUCT}.services.queue.consumer"}
 
 _WORDING: Final = {
     "real_sleep": (
         "`time.sleep` in {} takes no virtual time, so latencies leave it out",
         "use `yield sim.timeout(seconds)` instead.",
-    ),
-    "unused_timeout": (
-        "Nothing waits for {}, so latencies leave it out",
-        "put `yield` before it, or `await` in a coroutine.",
     ),
     "late_fault": (
         "The run ended at {end:,.10g} s, too early for {}",
@@ -76,10 +83,15 @@ class CacheUse:
 
 
 class Plausibility:
-    """The evidence for the plausibility checks of one simulation."""
+    """The evidence for the plausibility checks of one simulation.
+
+    Attributes:
+        bus: The bus that knows the spans of a plain SimPy model, once that has emitted an event.
+    """
 
     def __init__(self, sim: Simulation) -> None:
         self._sim = sim
+        self.bus: Telemetry | None = None
         self._env: Any = sim
         self._planned: list[_PlannedFault] = []
         self._has_had_faults = False
@@ -124,6 +136,22 @@ class Plausibility:
             if subjects[kind]
         )
 
+    def _note_sleep(self) -> None:
+        stack = list(walk_stack(sys._getframe()))
+        bus = self._sim.telemetry if self.bus is None else self.bus
+        context = bus.running.context
+        has_message = any(_has_message(frame) for frame, _ in stack)
+        is_in_work = context.correlation_id or context.span_id or has_message
+        # A handler of events only observes the work, although it runs in the same process.
+        if is_in_work and self._sim.telemetry._handling == NO_CAUSE:
+            place = place_of_users_code(reversed(stack))
+            self._sim._ending.note_skipped_work(
+                f"time.sleep{place} took no virtual time. Use 'yield sim.timeout(seconds)' instead."
+            )
+        else:
+            name = getattr(self._env._active_proc, "name", None)
+            self._subjects["real_sleep"][f"process {_code(name)}" if name else "a process"] = None
+
     def _late_faults(self) -> Iterator[str]:
         sim = self._sim
         if not (self._planned and sim._runs and sim._outcome() == "complete"):
@@ -155,10 +183,11 @@ def watching_waits() -> Iterator[None]:
         _THREAD.watched = outer
 
 
-def note_unused_timeout(call: str) -> None:
-    """Note a discarded timeout. Outside a process, it may just keep the simulation going."""
+def note_unused_wait(wait: Event, text: str) -> None:
+    """Note a discarded wait. Outside a process, it may just keep the simulation going."""
     for checks in _in_a_process():
-        checks._subjects["unused_timeout"][call] = None
+        if wait.env is checks._env:
+            checks._sim._ending.note_skipped_work(text)
 
 
 def warn_of_lost_waits(cautions: Iterable[Caution]) -> None:
@@ -176,9 +205,13 @@ def warn_of_lost_waits(cautions: Iterable[Caution]) -> None:
 def _note_real_sleep() -> bool:
     running = _in_a_process()
     for checks in running:
-        name = getattr(checks._env._active_proc, "name", None)
-        checks._subjects["real_sleep"][f"process {_code(name)}" if name else "a process"] = None
+        checks._note_sleep()
     return bool(running)
+
+
+def _has_message(frame: FrameType) -> bool:
+    """Return whether a frame handles a message, which need not belong to a request or session."""
+    return frame.f_globals.get("__name__") in _HANDLE_MESSAGES and "message" in frame.f_locals
 
 
 def _in_a_process() -> list[Plausibility]:

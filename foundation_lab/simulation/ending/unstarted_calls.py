@@ -5,7 +5,7 @@ Watching every call would slow down every run. Instead, the user's bytecode is s
 whose result is unused, and only the generator functions that those calls name are wrapped during
 the run. A correct model rarely has any.
 
-The same search finds ``sim.timeout(...)`` without ``yield``, which is reported to `plausibility`.
+The same search finds waits without ``yield``, such as ``sim.timeout(2)``.
 """
 
 from __future__ import annotations
@@ -24,15 +24,14 @@ from inspect import (
     getcoroutinestate,
     getgeneratorstate,
 )
-from pathlib import PurePath
 from types import CodeType, CoroutineType, FrameType, FunctionType, GeneratorType, MethodType
 from typing import Any, Final, NamedTuple
 
 import simpy
 
 from foundation_lab._user_code.bytecode import with_inner_code
-from foundation_lab._user_code.own_code import PRODUCT
-from foundation_lab.simulation.ending.plausibility import note_unused_timeout
+from foundation_lab._user_code.own_code import PRODUCT, place_text
+from foundation_lab.simulation.ending.plausibility import note_unused_wait
 from foundation_lab.simulation.ending.unused_results import CallSites, call_sites
 from foundation_lab.simulation.ending.user_code import UserCode
 from foundation_lab.simulation.environment import Environment
@@ -87,8 +86,8 @@ class CallWatch:
             # A wrapper would hide from frameworks that a method is a coroutine function. That is
             # too risky for a method that may merely have the same name as the suspicious one.
             bindings += [each for each in members if not _has_flag(each.get(), CO_COROUTINE)]
-        if "timeout" in methods and not self.is_of_a_test:
-            bindings += _TIMEOUTS.values()
+        if not self.is_of_a_test:
+            bindings += [binding for name in methods for binding in _WAITS.get(name, ())]
         self._bindings |= {each.key: each for each in bindings if _is_worth_watching(each)}
 
     @contextmanager
@@ -127,14 +126,19 @@ class CallWatch:
                 if can_be_kept and len(calls) < _MOST_KEPT_CALLS:
                     calls.append(result)
 
-    def note_timeout(self, caller: FrameType) -> None:
-        """Report a new timeout if its caller discards it."""
-        if id(caller.f_code) not in self._suspects:
+    def note_wait(self, wait: simpy.Event, caller: FrameType) -> None:
+        """Report a new wait if its caller discards it."""
+        if id(caller.f_code) not in self._suspects or getattr(wait, "_delay", None) == 0:
             return
         code, sites = self._suspects[id(caller.f_code)]
         for site in sites.lost:
-            if site.name == "timeout" and caller.f_lasti in site.offsets:
-                note_unused_timeout(f"`{site.text}()` in {place_text(code, caller.f_lineno)}")
+            if site.name in _WAITS and caller.f_lasti in site.offsets:
+                keyword = "await" if code.co_flags & CO_COROUTINE else "yield"
+                note_unused_wait(
+                    wait,
+                    f"Nothing waits for {site.text}() in {place_text(code, caller.f_lineno)}, so "
+                    f"it took no time. Write '{keyword}' before it.",
+                )
 
     def forget(self, reported: Collection[object]) -> None:
         """Drop the lines of calls that have been reported in another way."""
@@ -152,13 +156,6 @@ def is_unstarted(work: object) -> bool:
     if isinstance(work, GeneratorType):
         return getgeneratorstate(work) == GEN_CREATED
     return isinstance(work, CoroutineType) and getcoroutinestate(work) == CORO_CREATED
-
-
-def place_text(code: CodeType, line: int) -> str:
-    """Return a line of a function in words, such as ``order (shop.py:12)``."""
-    file = PurePath(code.co_filename)
-    is_cell = file.stem.isdigit() or file.name.startswith("<")  # Jupyter numbers its files
-    return f"{code.co_name} ({'line ' if is_cell else f'{file.name}:'}{line})"
 
 
 def _remedy(call: object, caller: CodeType) -> str:
@@ -198,15 +195,19 @@ class _Binding(NamedTuple):
             setattr(self.owner, "cell_contents" if self.is_cell else self.name, value)
 
 
-_TIMEOUTS: Final = {
-    each.key: each
-    for each in (_Binding(Environment, "timeout"), _Binding(simpy.Timeout, "__init__"))
+_WAITS: Final = {
+    "timeout": (_Binding(Environment, "timeout"), _Binding(simpy.Timeout, "__init__")),
+    "all_of": (_Binding(Environment, "all_of"), _Binding(simpy.AllOf, "__init__")),
+    "any_of": (_Binding(Environment, "any_of"), _Binding(simpy.AnyOf, "__init__")),
+    "at": (_Binding(Environment, "at"),),
 }
-"""The functions behind ``sim.timeout`` and plain SimPy's ``env.timeout``."""
+"""The functions behind waits such as ``sim.timeout`` and plain SimPy's ``env.timeout``."""
+
+_KEYS_OF_WAITS: Final = {binding.key for bindings in _WAITS.values() for binding in bindings}
 
 
 def _is_worth_watching(binding: _Binding) -> bool:
-    return binding.key in _TIMEOUTS or _returns_unstarted_work(binding.get())
+    return binding.key in _KEYS_OF_WAITS or returns_unstarted_work(binding.get())
 
 
 def _variable(function: FunctionType, name: str) -> _Binding:
@@ -244,7 +245,7 @@ def _is_built_in_call(function: object) -> bool:
     return returned.startswith(("Generator[", "Coroutine[")) or _has_flag(function, CO_COROUTINE)
 
 
-def _returns_unstarted_work(value: Any) -> bool:
+def returns_unstarted_work(value: Any) -> bool:
     """Return whether something returns a generator or a coroutine, as far as its code shows."""
     while type(value) in {MethodType, partial}:
         value = value.func if type(value) is partial else value.__func__
@@ -280,8 +281,8 @@ def _wrapped(binding: _Binding) -> Iterator[None]:
     with _LOCK:
         if key not in _WRAPPERS and _is_worth_watching(binding):
             _WRAPPERS[key] = (
-                _timeout_wrapper(binding.get())
-                if key in _TIMEOUTS
+                _wait_wrapper(binding.get())
+                if key in _KEYS_OF_WAITS
                 else _watching_wrapper(binding.get(), binding.name)
             )
             binding.set(_WRAPPERS[key])
@@ -308,12 +309,13 @@ def watched_in_a_test(function: Any) -> Any:
     return _watching_wrapper(function, None) if is_in_a_test else function
 
 
-def _timeout_wrapper(function: Any) -> Any:
+def _wait_wrapper(function: Any) -> Any:
     @wraps(function)
     def call(*args: Any, **kwargs: Any) -> Any:
+        wait = function(*args, **kwargs)  # None from a constructor
         if _THREAD.watch is not None:
-            _THREAD.watch.note_timeout(sys._getframe(1))
-        return function(*args, **kwargs)
+            _THREAD.watch.note_wait(args[0] if wait is None else wait, sys._getframe(1))
+        return wait
 
     return call
 

@@ -20,12 +20,12 @@ from foundation_lab import (
     constant_rate,
     lab,
 )
+from foundation_lab._user_code.own_code import place_text
 from foundation_lab.agents import AgentRegistry, Coordinator, MajorityVote, Network
 from foundation_lab.alerting import AlertRule, InMemoryNotifier, watch
 from foundation_lab.errors import ModelDefect, SimulationFailed
 from foundation_lab.experiments.models.source import model_to_repeat, source_of
 from foundation_lab.experiments.single_run import run_once
-from foundation_lab.simulation.ending.unstarted_calls import place_text
 from foundation_lab.testing import VacuousWait, always, eventually, leads_to, monitor, never
 from tests.testing.inner import run_pytest
 

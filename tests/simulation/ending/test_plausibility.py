@@ -7,7 +7,6 @@ import warnings
 from time import sleep as real_wait
 
 import pytest
-import simpy
 
 from foundation_lab import (
     Backend,
@@ -41,7 +40,7 @@ def kinds(run):
     return [caution.kind for caution in run.facts._all_cautions]
 
 
-def shop(seed=1, step=None, when=None):
+def shop(seed=1, step=None, when=None, *, in_background=True):
     sim = Simulation(seed)
     db = Backend(sim, "db", service_time=0.01)
 
@@ -50,7 +49,9 @@ def shop(seed=1, step=None, when=None):
             step(sim)
         yield from db.request()
 
-    Workload(sim, "web", poisson(2), handle)
+    Workload(sim, "web", poisson(2), db.request if in_background else handle)
+    if in_background:
+        sim.process(handle())
     if when is not None:
         inject(sim, db, Outage(), when=when)
     return sim
@@ -93,7 +94,6 @@ def uses_a_timeout(sim):
     [
         (sleeps, ["real_sleep"]),
         (sleeps_beside_a_task, ["real_sleep"]),
-        (forgets_yield, ["unused_timeout"]),
         (sleeps_in_a_thread, []),
         (sleeps_in_a_task, []),
         (uses_a_timeout, []),
@@ -114,22 +114,6 @@ def test_waits_outside_processes_are_ignored():
         return sim
 
     assert kinds(lab.run(model, until=5, progress=sleeps)) == []
-
-
-@pytest.mark.parametrize(
-    ("step", "kind"), [(sleeps, "real_sleep"), (forgets_yield, "unused_timeout")]
-)
-def test_plain_simpy_model_is_checked(step, kind):
-    def patient(env):
-        step(env)
-        yield env.timeout(1)
-
-    def clinic():
-        env = simpy.Environment()
-        env.process(patient(env))
-        return env
-
-    assert kinds(warned(lab.run, clinic, until=5)[0]) == [kind]
 
 
 @pytest.mark.parametrize(
@@ -155,7 +139,7 @@ def test_next_fault_of_a_chaos_process_is_late_only_if_none_began(delay, expecte
     def chaos(sim):
         inject(sim, sim.components["backend", "db"], Outage(start=sim.now + delay, duration=0.1))
 
-    assert kinds(lab.run(shop(step=chaos), until=5)) == expected
+    assert kinds(lab.run(shop(step=chaos, in_background=False), until=5)) == expected
 
 
 def test_second_fault_is_late_unless_the_run_is_unfinished():
