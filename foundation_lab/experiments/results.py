@@ -5,8 +5,7 @@ from __future__ import annotations
 import hashlib
 import json
 from collections.abc import Mapping
-from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import cached_property
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple
@@ -16,6 +15,7 @@ import polars as pl
 
 from foundation_lab._interface.suggestions import explains_keywords, refuse_unknown_keywords
 from foundation_lab.analytics.arguments import require_confidence
+from foundation_lab.analytics.changes.changed_metrics import TESTED_COLUMNS, marked_cells
 from foundation_lab.analytics.judging.each_client import ClientLimit
 from foundation_lab.analytics.judging.lost_work import Gap, lost_work
 from foundation_lab.analytics.objectives import frame as objective_frame
@@ -38,6 +38,7 @@ from foundation_lab.analytics.run_figures.metrics import (
     warn_of_units,
 )
 from foundation_lab.analytics.run_figures.outcome import LATENCY, RESULT, RUN_COLUMNS
+from foundation_lab.analytics.streams.marking import USUAL, Thresholds, marks_of
 from foundation_lab.documents.frames import with_units
 from foundation_lab.documents.result import Result
 from foundation_lab.documents.text import for_stdout, render
@@ -50,8 +51,8 @@ from foundation_lab.experiments.cells import FRAME_UNITS, IN_UNIT_OF_METRIC
 from foundation_lab.experiments.comparison import objectives, tables
 from foundation_lab.experiments.comparison.conclusion import cards_of
 from foundation_lab.experiments.comparison.grid import grid_of
-from foundation_lab.experiments.comparison.marks import Marks, cell_of, marks_of
-from foundation_lab.experiments.comparison.verdicts import Judged, findings
+from foundation_lab.experiments.comparison.stored_streams import contrasts_of, family_of
+from foundation_lab.experiments.comparison.verdicts import Judged, findings, with_final_success
 from foundation_lab.experiments.failures import seeds_text, shortfall
 from foundation_lab.experiments.forecasts.ranges import range_of
 from foundation_lab.experiments.forecasts.reliability import Trust, caution_lines, trust_of
@@ -66,7 +67,7 @@ from foundation_lab.experiments.single_run import has_digest
 from foundation_lab.measures.open_figures import bounds_of
 from foundation_lab.output.reservation import expanded
 from foundation_lab.prose import code, prefixed, printable_note
-from foundation_lab.recording.aggregates.intervals import Interval, holm, wilson
+from foundation_lab.recording.aggregates.intervals import Interval, wilson
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import FunctionCall, StoredFaults
 from foundation_lab.recording.work.kinds import JOURNEYS
@@ -91,6 +92,9 @@ if TYPE_CHECKING:
 
 _MOST_LOSSES: Final = 5
 """The cautions on lost work; the table of objectives has every setting."""
+
+_TESTED_AS: Final = {"success": "error_rate", "goodput": "throughput"}
+"""The column of `lab.compare` that shows a metric, if it has another name."""
 
 _SUMMARY: Final = {
     "metric": pl.String,
@@ -232,6 +236,7 @@ class Results(Result):
     precise: bool | None = None
     notes: Sequence[str] = ()
     workers: Workers = field(default_factory=Workers)
+    _thresholds: Thresholds = field(default=USUAL, kw_only=True)
 
     @cached_property
     def frame(self) -> pl.DataFrame:
@@ -364,7 +369,11 @@ class Results(Result):
         return [self._metric(name) for name in dict.fromkeys(wanted)]
 
     def summary(
-        self, *metrics: str | Iterable[str], baseline: int | Setting = 0, confidence: float = 0.95
+        self,
+        *metrics: str | Iterable[str],
+        baseline: int | Setting = 0,
+        confidence: float = 0.95,
+        min_change: float | str | None = None,
     ) -> pl.DataFrame:
         """Return estimates, confidence intervals and baseline comparisons for each setting.
 
@@ -376,6 +385,8 @@ class Results(Result):
                 to the first.
             confidence: Confidence level for each interval, and for each group of `significant`
                 flags. Defaults to 0.95.
+            min_change: The smallest relative change that is `significant`, as in `lab.compare`.
+                Defaults to 1% for a time or a stream's metric, and to any change for the others.
 
         Returns:
             One row per metric and setting. After the varied parameters and the metric, the columns
@@ -396,8 +407,7 @@ class Results(Result):
 
         Raises:
             UnknownName: If a metric does not exist.
-            ValueError: If `baseline` does not match exactly one setting, or `confidence` is out of
-                range.
+            ValueError: If `baseline` does not match exactly one setting, or a number is invalid.
 
         Notes:
             A stream's rates and latencies describe the work of all runs together, as in
@@ -416,19 +426,19 @@ class Results(Result):
 
             Differences are paired by seed. Latencies and percentiles get the t-test of log ratios
             that `lab.compare` uses, Boolean metrics McNemar's test, and others a t-test.
-            A time that changes by less than 1% is not significant.
 
             For a stream's error or success rate, throughput, p50, mean and p99, `significant` is
             the mark of `lab.compare`, which corrects for all streams and settings. It is null for
-            a latency whose change may only be due to failures. Other metrics, totals of several
-            streams and plain SimPy models get Holm's correction across all rows. Intervals and
-            p-values are not corrected.
+            a latency whose change may only be due to failures. A total of several streams is
+            tested as one more comparison. Other metrics get Holm's correction across their rows.
+            Intervals and p-values are not corrected.
 
             The marks come from stored totals. So they can still differ from `lab.compare` with one
             seed, for a percentile that changes by about 1%, or for a borderline change beside
-            several protocols, which the totals pool.
+            several protocols or a SimPy model's resources.
         """
-        return self._summary(self.metrics(*names_in(metrics)), baseline, confidence)
+        results = self._counting_from(min_change)
+        return results._summary(self.metrics(*names_in(metrics)), baseline, confidence)
 
     def objective_table(self) -> pl.DataFrame:
         """Return which settings meet which objectives and limits. Nothing is rerun.
@@ -774,6 +784,12 @@ class Results(Result):
 
     # -- Private -------------------------------------------------------------------------------
 
+    def _counting_from(self, min_change: float | str | None) -> Results:
+        """Return the results with another threshold for their marks, if one is given."""
+        if min_change is None:
+            return self
+        return replace(self, _thresholds=Thresholds.of(min_change))
+
     def _blocks(self) -> list[Block]:
         return tables.for_notebook(self)
 
@@ -990,64 +1006,65 @@ class Results(Result):
         confidence = require_confidence(confidence)
         settings = [runs.setting for runs in self.runs]
         base = self.runs[_position("baseline", self._as_shown(baseline), settings)]
-        places, rows = [], []
-        for metric in metrics:
-            for place, runs in enumerate(self.runs):
-                places.append(place)
-                rows.append(dict(self._row_of(metric, runs, base, confidence)))
-        for row, mark in zip(rows, self._marks(metrics, base, confidence), strict=True):
-            row["significant"] = mark
+        cells = [(metric, runs) for metric in metrics for runs in self.runs]
+        rows = [
+            self._row_of(*cell, base, confidence) | {"significant": mark}
+            for cell, mark in zip(cells, self._marks(metrics, base, confidence), strict=True)
+        ]
+        places = list(range(len(self.runs))) * len(metrics)
         table = self._table(places, rows, _SUMMARY | _RANGE if self.trusts else _SUMMARY)
         by_row = [FRAME_UNITS[metric.unit] for metric in metrics for _ in self.runs]
         units = dict.fromkeys(IN_UNIT_OF_METRIC, by_row) | {"met_low": "share", "met_high": "share"}
         return with_units(table, units, key="metric")
 
     def _marks(self, metrics: Sequence[Metric], base: Runs, confidence: float) -> list[bool | None]:
-        """Return whether each row of a summary is significant. `lab.compare` decides its own."""
-        of_rows, marks = iter(self._among_rows(metrics, base, confidence)), []
+        """Return whether each row of a summary is significant; ``None`` if it has no test."""
+        marks: dict[tuple[Metric, Runs], bool | None] = {}
+        tests = {}
         for metric in metrics:
-            cell = cell_of(metric, self._outcomes)
-            for runs, mark in zip(self.runs, of_rows, strict=False):
-                if cell is None or mark is None:
-                    marks.append(mark)
-                else:
-                    marks.append(self._compared(base, confidence).get((runs, *cell), mark))
-        return marks
-
-    def _compared(self, base: Runs, confidence: float) -> Marks:
-        if (base, confidence) not in self._comparisons:
-            self._comparisons[base, confidence] = marks_of(self.runs, base, confidence)
-        return self._comparisons[base, confidence]
-
-    @cached_property
-    def _comparisons(self) -> dict[tuple[Runs, float], Marks]:
-        return {}
-
-    def _among_rows(
-        self, metrics: Sequence[Metric], base: Runs, confidence: float
-    ) -> list[bool | None]:
-        """Return the marks for metrics that a comparison lacks, corrected for the whole table.
-
-        The median, mean and tail of a latency are tested together, or the mark on a p99 would
-        depend on whether the table happens to show the others. Their marks come last.
-        """
-        further = {name for metric in metrics for name in metric.tested_with}
-        every = [*metrics]
-        for name in further - {metric.name for metric in metrics}:
-            with suppress(UnknownName):  # the runs may have measured only what was asked for
-                every.append(metric_named(name, self._outcomes))
-        p_values, are_visible = [], []
-        for metric in every:
-            usual = self._row_of(metric, base, base, confidence)["estimate"]
+            compared = self._compared(metric, base, confidence)
+            usual = self._row_of(metric, base, base, confidence)
             for runs in self.runs:
                 row = self._row_of(metric, runs, base, confidence)
+                if row["p_value"] is None:
+                    continue
+                marks[metric, runs] = compared.get(runs, False)
                 # Runs that agree in every seed need no test, and must not weaken the others.
-                is_same = row["difference_low"] == row["difference_high"] == 0
-                p_values.append(None if is_same else row["p_value"])
-                is_visible = not metric.is_negligible(row["difference"] or 0, usual)
-                are_visible.append(None if row["p_value"] is None else is_visible)
-        marks = holm(p_values, confidence)
-        return [visible and bool(mark) for visible, mark in zip(are_visible, marks, strict=True)]
+                if runs not in compared and (row["difference_low"] or row["difference_high"]):
+                    level = usual["lowest"] if usual["estimate"] is None else usual["estimate"]
+                    change = level, row["difference"], row["p_value"]
+                    tests[metric, runs] = metric.test_of(*change, self._thresholds)
+        for cell, mark in zip(tests, marks_of(list(tests.values()), confidence), strict=True):
+            marks[cell] = mark.is_marked
+        return [marks.get((metric, runs)) for metric in metrics for runs in self.runs]
+
+    def _compared(self, metric: Metric, base: Runs, confidence: float) -> dict[Runs, bool | None]:
+        """Return the mark of each setting in `lab.compare`, if that has a column for the metric."""
+        definition = metric._definition
+        key = definition and _TESTED_AS.get(definition.name, definition.name)
+        if key is None or key not in TESTED_COLUMNS:
+            return {}
+        name, family = family_of(metric.stream or "", self._outcomes)
+        tested = family, self.runs.index(base), confidence
+        if tested not in self._comparisons:
+            places = contrasts_of(family, self.runs, base, self._thresholds)
+            self._comparisons[tested] = {
+                (places[stream], stream.name, shown): mark
+                for (stream, shown), mark in marked_cells(list(places), confidence).items()
+            }
+        marks = self._comparisons[tested]
+        cells = {runs: (place, name, key) for place, runs in enumerate(self.runs)}
+        return {runs: marks[cell] for runs, cell in cells.items() if cell in marks}
+
+    @cached_property
+    def _with_final_success(self) -> Results:
+        extended = with_final_success(self)
+        vars(extended)["_comparisons"] = self._comparisons  # its streams are the same
+        return extended
+
+    @cached_property
+    def _comparisons(self) -> dict[tuple[Any, ...], dict[tuple[int, str, str], bool | None]]:
+        return {}
 
     def _row_of(self, metric: Metric, runs: Runs, base: Runs, confidence: float) -> dict[str, Any]:
         key = metric, runs, base, confidence

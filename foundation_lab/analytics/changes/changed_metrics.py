@@ -8,7 +8,7 @@ from dataclasses import dataclass, field, replace
 from functools import cached_property
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from foundation_lab.analytics.changes.effects import LATENCIES, exceeds_tolerance, has_changed
+from foundation_lab.analytics.changes.effects import LATENCIES, PART_OF, effects_of, has_changed
 from foundation_lab.analytics.changes.ranking import (
     FAILURES,
     Concern,
@@ -19,6 +19,7 @@ from foundation_lab.analytics.changes.ranking import (
 from foundation_lab.analytics.changes.replicates import ratio
 from foundation_lab.analytics.fault_effects.comparison import MUCH_SLOWER
 from foundation_lab.analytics.outcomes import Outcome
+from foundation_lab.analytics.streams.marking import USUAL, Thresholds, is_marked
 from foundation_lab.analytics.streams.significance import change_size
 from foundation_lab.measures.metrics import ADDED, KEY_LATENCIES, KEY_TAILS
 from foundation_lab.measures.open_figures import nearest, went
@@ -38,8 +39,10 @@ if TYPE_CHECKING:
 METRIC_OF_MEASURE: Final = {"latency": "p50", "errors": "error_rate"}
 """The metric that a slice's `Change` reports, if its measure has another name."""
 
+TESTED_COLUMNS: Final = ("error_rate", *KEY_LATENCIES, "throughput")
+
 _OF_OUTCOMES: Final = {"error_rate", "errors", "success"}
-_ALWAYS_SHOWN: Final = ("error_rate", *KEY_LATENCIES, "throughput", *ADDED)
+_ALWAYS_SHOWN: Final = (*TESTED_COLUMNS, *ADDED)
 _SHOWN_AS: Final = {
     "errors": ("error_rate", "errors"),
     "unfinished": ("stuck", "unfinished"),
@@ -83,6 +86,11 @@ class Row:
     def has_outcomes(self) -> bool:
         """Whether it has an error rate, unlike the undeclared work of a SimPy model."""
         return self.quantity == LATENCY
+
+    @property
+    def thresholds(self) -> Thresholds:
+        """The smallest changes that count."""
+        return self.stream.thresholds if self.stream else USUAL
 
     @property
     def presence(self) -> str:
@@ -163,8 +171,8 @@ class Move:
     @property
     def exceeds_tolerance(self) -> bool:
         """Whether the change is large enough to be one side of a trade-off."""
-        is_share = self.metric in {"error_rate", "errors"}
-        return math.isnan(sum(self.values)) or exceeds_tolerance(*self.values, is_share=is_share)
+        least = self.row.thresholds.harm
+        return math.isnan(sum(self.values)) or bool(is_marked(self.metric, *self.values, least))
 
     @property
     def topic(self) -> str:
@@ -259,7 +267,8 @@ class Overview:
             if move.gist in stated and not (effect.is_survivor_bias and move.exceeds_tolerance):
                 continue
             is_inconclusive |= effect.outcome is Outcome.UNDECIDED
-            is_large = move.size > math.log(MUCH_SLOWER) and effect.metric not in _OF_VOLUME
+            least = max(MUCH_SLOWER, 1 + move.row.thresholds.visible)
+            is_large = move.size > math.log(least) and effect.metric not in _OF_VOLUME
             if effect.is_survivor_bias:
                 biased.append(move)
             elif effect.outcome is Outcome.UNDECIDED or is_large:
@@ -413,6 +422,25 @@ class Overview:
     def overloaded(self) -> list[Row]:
         """The streams that are overloaded on either side."""
         return [row for row in self.rows if any(row.overloads)]
+
+
+def marked_cells(
+    streams: Sequence[Contrast], confidence: float
+) -> dict[tuple[Contrast, str], bool | None]:
+    """Return the marks that an `Overview` of some streams would show, for each defined figure.
+
+    A latency whose change may only be due to failures has ``None``.
+    """
+    effects = effects_of(streams, PART_OF.values(), confidence)
+    marks: dict[tuple[Contrast, str], bool | None] = {
+        (stream, metric): False
+        for stream in streams
+        for metric in TESTED_COLUMNS
+        if math.isfinite(sum(stream.values[metric]))
+    }
+    marks |= {(each.stream, each.metric): None for each in effects if each.is_survivor_bias}
+    moves = with_consequences(found_moves(effects, list(map(Row.of, streams))))
+    return marks | {(move.row.stream, move.metric): True for move in moves if move.row.stream}
 
 
 def found_moves(effects: Sequence[Effect], rows: Sequence[Row]) -> list[Move]:

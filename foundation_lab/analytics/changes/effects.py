@@ -9,11 +9,9 @@ import numpy as np
 
 from foundation_lab.analytics.changes.cells import BLOCKS
 from foundation_lab.analytics.changes.replicates import ratio
-from foundation_lab.analytics.fault_effects.degradation import TOLERANCE
 from foundation_lab.analytics.outcomes import Outcome, is_large_change, is_large_change_of_share
+from foundation_lab.analytics.streams.marking import USUAL, Mark, PairedTest, is_marked, marks_of
 from foundation_lab.analytics.streams.significance import (
-    SMALLEST_CHANGE,
-    change_size,
     log_ratios,
     mean_effect,
     paired_test,
@@ -21,7 +19,7 @@ from foundation_lab.analytics.streams.significance import (
 from foundation_lab.measures.durations import Batch, percentiles_of
 from foundation_lab.measures.metrics import KEY_PERCENTILES, KEY_TAILS, QUANTILES
 from foundation_lab.measures.open_figures import nearest, went
-from foundation_lab.recording.aggregates.intervals import Interval, holm
+from foundation_lab.recording.aggregates.intervals import Interval
 from foundation_lab.units.values import OpenFigure
 
 if TYPE_CHECKING:
@@ -82,13 +80,7 @@ class Effect(NamedTuple):
     @property
     def exceeds_tolerance(self) -> bool:
         """Whether the change is large enough for a regression between two single runs."""
-        return exceeds_tolerance(self.before, self.after, is_share=self.metric == "errors")
-
-
-def exceeds_tolerance(before: float, after: float, *, is_share: bool) -> bool:
-    """Return whether two values differ materially. A share near 1 is judged by its complement."""
-    low, high = sorted([before, after])
-    return high - low > TOLERANCE * (min(low, 1 - low) if is_share else low)
+        return bool(is_marked(self.metric, self.before, self.after, self.stream.thresholds.harm))
 
 
 def confidence_of_sections(confidence: float, *, is_replay: bool) -> float:
@@ -99,27 +91,16 @@ def confidence_of_sections(confidence: float, *, is_replay: bool) -> float:
 def effects_of(
     streams: Sequence[Contrast], measures: Collection[str], confidence: float
 ) -> list[Effect]:
-    """Test each metric that is defined on both sides, with Holm's correction across all tests.
-
-    Single runs have little statistical power. Once they are known to differ, the remaining tests
-    need no correction (Fisher's protected test), which also reveals the other side of a trade-off.
-    """
+    """Test each metric that is defined on both sides, with a correction across all tests."""
     tests = [
-        (stream, metric)
+        (stream, _test_of(stream, metric))
         for stream in streams
         for metric in _TESTED
         if PART_OF[metric] in measures and _is_testable(stream, metric)
     ]
-    p_values = [_p_value(*test) for test in tests]
-    verdicts, known = holm(p_values, confidence), np.array(p_values, np.float64)
-    is_protected = any(verdicts) and not streams[0].has_seeds
-    effects = []
-    for (stream, metric), p_value, verdict in zip(tests, known, verdicts, strict=True):
-        passes = p_value < 1 - confidence if is_protected else verdict
-        rivals = 1 if is_protected else int(np.sum(known >= (p_value if passes else 0)))
-        level = 1 - (1 - confidence) / max(rivals, 1)
-        effects.append(_effect(stream, metric, level, passes=bool(passes)))
-    return effects
+    are_sections = not any(stream.has_seeds for stream in streams)
+    marks = marks_of([test for _, test in tests], confidence, are_sections=are_sections)
+    return [_effect(*tested, mark) for tested, mark in zip(tests, marks, strict=True)]
 
 
 def reported_metrics(effects: Sequence[Effect], stream: Contrast) -> set[str]:
@@ -130,9 +111,7 @@ def reported_metrics(effects: Sequence[Effect], stream: Contrast) -> set[str]:
 
 def has_changed(stream: Contrast, metric: str) -> bool:
     """Test a further metric of a stream that is already known to have changed."""
-    p_value = _p_value(stream, metric)
-    is_visible = abs(change_size(metric, *least_change(stream.values, metric))) >= SMALLEST_CHANGE
-    return is_visible and p_value is not None and p_value < _FOLLOW_UP_RISK
+    return marks_of([_test_of(stream, metric)], 1 - _FOLLOW_UP_RISK)[0].is_marked
 
 
 def least_change(values: Values, metric: str) -> tuple[float, float]:
@@ -167,29 +146,30 @@ def _is_testable(stream: Contrast, metric: str) -> bool:
     return metric != "in_flight" or stream.has_backlog[after > before]
 
 
-def _p_value(stream: Contrast, metric: str) -> float | None:
-    """Return the p-value of the change in all work, or ``None`` if it cannot be tested."""
-    changes = differences(stream, metric)
+def _test_of(stream: Contrast, metric: str) -> PairedTest:
+    """Test the change in all work. There is no p-value if too few replicates differ."""
+    before, after = least_change(stream.values, metric)
+    changes, p_value = differences(stream, metric), None
     known = changes[~np.isnan(changes)]
-    if not known.any() or (not stream.has_seeds and len(known) < BLOCKS / 2):
-        return None
-    before, after = least_change(stream.values, metric)
-    return paired_test(known, after - before, 0.95, are_sections=not stream.has_seeds).p_value
+    if known.any() and (stream.has_seeds or len(known) >= BLOCKS / 2):
+        found = paired_test(known, after - before, 0.95, are_sections=not stream.has_seeds)
+        p_value = found.p_value
+    return PairedTest(metric, before, after, stream.thresholds.visible, p_value)
 
 
-def _effect(stream: Contrast, metric: str, level: float, *, passes: bool) -> Effect:
-    before, after = least_change(stream.values, metric)
-    size = abs(change_size(metric, before, after))
-    is_significant = passes and size >= SMALLEST_CHANGE
+def _effect(stream: Contrast, test: PairedTest, mark: Mark) -> Effect:
+    metric, before, after, least, _ = test
     is_bias = is_spurious = False
-    if metric in LATENCIES and (is_significant or size > math.log1p(TOLERANCE)):
+    may_mislead = mark.is_marked or is_marked(metric, before, after, stream.thresholds.harm)
+    if metric in LATENCIES and may_mislead:
         is_bias, is_spurious = _survivor_bias(stream, metric, rose=after > before)
     is_large = is_large_change_of_share if PART_OF[metric] == "errors" else is_large_change
+    would_count = is_large(before, after) and bool(is_marked(metric, before, after, least))
     outcome = Outcome.of(
-        is_significant=is_significant and not is_spurious,
-        is_large=is_large(before, after) and not is_spurious and metric != "in_flight",
+        is_significant=mark.is_marked and not is_spurious,
+        is_large=would_count and not is_spurious and metric != "in_flight",
     )
-    return Effect(stream, metric, before, after, outcome, level, is_bias)
+    return Effect(stream, metric, before, after, outcome, mark.level, is_bias)
 
 
 def _survivor_bias(stream: Contrast, metric: str, *, rose: bool) -> tuple[bool, bool]:
@@ -212,7 +192,7 @@ def _survivor_bias(stream: Contrast, metric: str, *, rose: bool) -> tuple[bool, 
     trimmed = [_of_fastest(row, share, metric) for row, share in zip(rows, kept, strict=True)]
     of_faster, of_slower = (side.low[metric][places] for side in sides)
     remaining = interval_of(stream, log_ratios(of_faster, np.array(trimmed)))
-    is_proven = remaining.low is not None and remaining.low > SMALLEST_CHANGE
+    is_proven = remaining.low is not None and remaining.low > math.log1p(USUAL.visible)
     is_bias = bool((remaining.estimate or 0) < log_ratios(of_faster, of_slower).mean() / 2)
     return is_bias, is_bias and not is_proven
 

@@ -16,10 +16,11 @@ import numpy as np
 from foundation_lab.analytics.changes.cells import BLOCKS
 from foundation_lab.analytics.explore.replicates import as_tallies
 from foundation_lab.analytics.streams.backlog import ends_with_backlog
+from foundation_lab.analytics.streams.marking import USUAL, Thresholds
 from foundation_lab.analytics.streams.unfinished import Unfinished, unfinished_in
 from foundation_lab.measures.items import State
 from foundation_lab.measures.measure import Figures, measure
-from foundation_lab.measures.metrics import METRICS, Metric
+from foundation_lab.measures.metrics import KEY_PERCENTILES, METRICS, Metric
 from foundation_lab.measures.open_figures import as_searched, with_numbers
 from foundation_lab.measures.periods import windows_between
 from foundation_lab.measures.study import Replicate, Study
@@ -28,9 +29,11 @@ from foundation_lab.units.values import COUNT, PER_SECOND, SECONDS, SHARE
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
+    from foundation_lab.analytics.streams.account import Client
     from foundation_lab.measures.items import Items, Numbers
     from foundation_lab.measures.periods import Period
     from foundation_lab.measures.tally import Tally
+    from foundation_lab.recording.aggregates.sketch import Sample
 
 Values: TypeAlias = dict[str, tuple[float, float]]
 """Each metric before and after."""
@@ -94,12 +97,26 @@ class Profile(NamedTuple):
         sections: The start and end of some equal parts of that period.
         unfinished: The work that was left in flight.
         has_backlog: Whether that is far more than usual, although none of it is lost.
+        exact: The percentiles that are known better than from the sketch of a stored tally.
     """
 
     work: Work
     sections: Numbers
     unfinished: Unfinished
     has_backlog: bool
+    exact: Mapping[str, float] = {}
+
+    @classmethod
+    def of_totals(cls, totals: Client, latencies: Sample | None, *, has_backlog: bool) -> Profile:
+        """Return what a sweep stores of a stream, which has no sections."""
+        run = Replicate({"": totals.tally(latencies)}, (0.0, totals.seconds))
+        figures = {name: totals.figure(name) for name in KEY_PERCENTILES}
+        exact = {
+            name: figure
+            for name, figure in figures.items()
+            if figure is not None and name not in totals.bounds
+        }
+        return cls(Work(run, run), np.empty(0), Unfinished(), has_backlog, exact)
 
     @classmethod
     def of(
@@ -141,6 +158,8 @@ class Contrast:
         sides: Its profile in each seed, before and after.
         has_seeds: Whether its replicates are seeds, and not the sections of a single run.
         only: The only metric to measure, in place of the usual ones.
+        thresholds: The smallest changes that count.
+        same_before: A contrast with the same first side, which is then measured only once.
     """
 
     name: str
@@ -151,6 +170,8 @@ class Contrast:
     setting: str = ""
     has_seeds: bool = False
     only: Metric | None = None
+    thresholds: Thresholds = USUAL
+    same_before: Contrast | None = None
 
     @property
     def metrics(self) -> Sequence[Metric]:
@@ -160,14 +181,13 @@ class Contrast:
     @cached_property
     def values(self) -> Values:
         """The metrics of all seeds' work together, as `lab.percentiles` shows them."""
-        before, after = ([seed.work for seed in side] for side in self.sides)
-        return values_of(before, after, metrics=self.metrics)[0]
+        before, after = self._before.pooled, self._after.pooled
+        return {name: (before[name], after[name]) for name in before}
 
-    @cached_property
+    @property
     def replicates(self) -> tuple[Figures, Figures]:
         """The figures before and after, with a row for each replicate."""
-        before, after = map(self._of_replicates, self.sides)
-        return before, after
+        return self._before.replicates, self._after.replicates
 
     def in_replicates(self, metric: str, *, rose: bool) -> Numbers:
         """Return a row for each side, with the bounds that speak least for a rise or a fall."""
@@ -194,9 +214,30 @@ class Contrast:
         """Whether most seeds end with a backlog, before and after."""
         return [2 * sum(seed.has_backlog for seed in side) > len(side) for side in self.sides]
 
-    def _of_replicates(self, side: Sequence[Profile]) -> Figures:
+    @cached_property
+    def _before(self) -> _Side:
+        return self.same_before._before if self.same_before else self._measured(self.sides[0])
+
+    @cached_property
+    def _after(self) -> _Side:
+        return self._measured(self.sides[1])
+
+    def _measured(self, side: Sequence[Profile]) -> _Side:
+        seeds = [seed.work for seed in side]
+        (pooled,) = figures_of(seeds, None, self.metrics).rows
         periods = None if self.has_seeds else side[0].sections
-        return figures_of([seed.work for seed in side], periods, self.metrics, by_seed=True)
+        figures = figures_of(seeds, periods, self.metrics, by_seed=True)
+        low, high = dict(figures.low), dict(figures.high)
+        for name in {name for seed in side for name in seed.exact}:
+            exact = np.array([seed.exact.get(name, math.nan) for seed in side])
+            for bounds in low, high:
+                bounds[name] = np.where(np.isnan(exact), bounds[name], exact)
+        return _Side(with_numbers(pooled).values, replace(figures, low=low, high=high))
+
+
+class _Side(NamedTuple):
+    pooled: Mapping[str, float]
+    replicates: Figures
 
 
 def values_of(

@@ -27,11 +27,8 @@ from foundation_lab.analytics.run_figures.requested import REQUESTED
 from foundation_lab.analytics.run_figures.resources import OF_SERVICES, is_further
 from foundation_lab.analytics.streams.account import Client
 from foundation_lab.analytics.streams.latency import known_figures
-from foundation_lab.analytics.streams.significance import (
-    SMALLEST_CHANGE,
-    change_size,
-    latency_difference,
-)
+from foundation_lab.analytics.streams.marking import USUAL, PairedTest, Thresholds, is_marked
+from foundation_lab.analytics.streams.significance import latency_difference
 from foundation_lab.errors import UnknownName, nearest
 from foundation_lab.measures import metrics as definitions
 from foundation_lab.measures.measure import measure, measure_tally
@@ -167,14 +164,6 @@ class Metric(NamedTuple):
         """
         whose, key = vocabulary.split(self.name.removeprefix(BUILT_IN))
         return whose if self.is_latency or (key == "success" and not self.is_measured) else None
-
-    @property
-    def tested_with(self) -> list[str]:
-        """For the latency of a stream, the names of all its latencies that a comparison tests."""
-        if not self.is_latency or self.stream is None:
-            return []
-        prefix = self.name.removesuffix(_last_key(self.name.removeprefix(BUILT_IN)))
-        return [prefix + key for key in definitions.KEY_LATENCIES]
 
     @property
     def unit(self) -> str:
@@ -315,11 +304,19 @@ class Metric(NamedTuple):
             after = before + self.change(before, after)
         return latency_difference(seeds, before, after, confidence)
 
+    def test_of(
+        self, baseline: float, difference: float, p_value: float | None, thresholds: Thresholds
+    ) -> PairedTest:
+        """Return a `difference` as the input of `marks_of`."""
+        least = thresholds.visible if self.is_latency or self.is_wait else thresholds.other
+        name = "figure" if self.is_measured else _last_key(self.name)
+        return PairedTest(name, baseline, baseline + difference, least, p_value)
+
     def is_negligible(self, difference: float, baseline: float | None) -> bool:
         """Return whether a time differs by so little that nobody would notice, however surely."""
         if not (self.is_latency or self.is_wait) or baseline is None:
             return False
-        return abs(change_size(self.name, baseline, baseline + difference)) < SMALLEST_CHANGE
+        return not is_marked("time", baseline, baseline + difference, USUAL.visible)
 
     def change(self, first: float, second: float) -> float:
         """Return the second value minus the first; 0 if they differ only by rounding.

@@ -9,4 +9,5 @@ Start with `streams`.
 - `end_to_end`: adds whole journeys to the streams.
 - `unfinished`, `backlog`: decide whether work in flight distorts the metrics.
 - `significance`: ranks the changes in a metric and tests them for significance.
+- `marking`: decides whether a change is marked.
 """

@@ -22,9 +22,6 @@ _BACKGROUND_ERRORS: Final = 0.02
 TAIL_LEAD: Final = math.log(1.5)
 """Tail percentiles are noisier than the median, so they must change this much more to be chosen."""
 
-SMALLEST_CHANGE: Final = math.log(1.01)
-"""Paired runs can detect changes far below 1 %, which three significant digits would not show."""
-
 _LARGEST_FACTOR: Final = 200
 """The factor assigned to a rise from zero. It ranks below an outage."""
 

@@ -2,7 +2,7 @@
 
 Start with `verdicts`, which decides whether a setting is better or worse than the baseline.
 
-- `marks`: takes the significance of a stream's changes from `analytics.changes`.
+- `changes`, `stored_streams`: hand the runs, or their stored totals, to `analytics.changes`.
 - `objectives`: the settings × objectives table, which `analytics.objectives` displays.
 - `conclusion`: the headline and the main table.
 - `skipped_work`: finds background jobs that a setting no longer sends.

@@ -23,7 +23,7 @@ from foundation_lab.experiments.comparison.plot import (
     named,
     subject_of,
 )
-from foundation_lab.experiments.comparison.verdicts import findings, is_large, with_final_success
+from foundation_lab.experiments.comparison.verdicts import findings, is_large
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -68,7 +68,7 @@ def chart_of_columns(
     results: Results, columns: Sequence[Judged], options: Options, *, draws_all: bool
 ) -> Chart:
     """Return the chart of all columns, or of those that say most; notes name the others."""
-    results = with_final_success(results)
+    results = results._with_final_success
     is_forest = _suits_a_forest(results, options)
     most = COLUMNS if is_forest else _MOST_CURVE_PANELS
     shown = list(columns) if draws_all else _most_telling(columns)[:most]

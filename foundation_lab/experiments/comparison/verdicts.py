@@ -193,7 +193,7 @@ def judge(
     if not (names or results.chosen):
         shown = [*(each.name for each in results.metrics() if each.is_measured), *shown]
     table = results.summary(*in_table)
-    extended = with_final_success(results)
+    extended = results._with_final_success
     whole = extended.summary(*in_table, *shown)
 
     judged, metrics = [], extended.metrics(*shown)
