@@ -7,8 +7,8 @@ from typing import Any
 
 from foundation_lab._interface.garbage import RareCollections
 from foundation_lab._interface.suggestions import explains_keywords
-from foundation_lab.analytics.arguments import require_confidence
-from foundation_lab.analytics.changes.comparison import MEASURES, changes_among, require_measures
+from foundation_lab.analytics.changes.comparison import changes_among
+from foundation_lab.analytics.changes.criteria import MEASURES, Criteria
 from foundation_lab.analytics.changes.populations import NAMES
 from foundation_lab.analytics.changes.result import Changes
 from foundation_lab.analytics.runs import Sweep
@@ -27,6 +27,7 @@ def compare(
     by: str | Sequence[str] | None = None,
     measures: str | Sequence[str] = MEASURES,
     confidence: float = 0.95,
+    min_change: float | str | None = None,
 ) -> Changes:
     """Compare runs or sweeps, and find the changes in latency, error rate and throughput.
 
@@ -53,6 +54,11 @@ def compare(
             ``(none)`` only if you name it.
         measures: Any of ``latency``, ``tail``, ``errors`` and ``traffic``. Defaults to all four.
         confidence: Minimum probability of reporting nothing when nothing changed.
+        min_change: The smallest change in latency or error rate that counts, such as ``0.1`` or
+            ``"10%"``. A significant change that exceeds it is a finding, and a regression if it is
+            for the worse. It is relative to the lower value, and for an error rate above 50% to the
+            success rate. It replaces the thresholds in the notes, but excuses no missed objective,
+            and no work that gets stuck or stops.
 
     Returns:
         A `Changes` object. Its `frame` has the displayed values, `findings` the changes,
@@ -125,7 +131,7 @@ def compare(
         first. Every significant degradation is a regression, and a large one that is not
         significant is `undecided`. Sweeps with only one seed are compared like their runs.
     """
-    wanted, confidence = require_measures(measures), require_confidence(confidence)
+    criteria = Criteria.of(measures, confidence, min_change)
     runs = {
         name: _as_requests(opened_result(side))
         for name, side in _named(before, after, others).items()
@@ -136,7 +142,7 @@ def compare(
 
         first, second, *_ = *runs.values(), None
         require_comparable(first, second)
-        found = changes_in_sweeps(first, second, by, wanted, confidence)
+        found = changes_in_sweeps(first, second, by, criteria)
     elif sweeps or len(runs) == 1:
         raise TypeError(
             "A comparison requires two or more recordings or dataframes, two sweeps, or one sweep "
@@ -144,7 +150,7 @@ def compare(
         )
     else:
         with RareCollections():
-            found = changes_among(runs, by, wanted, confidence)
+            found = changes_among(runs, by, criteria)
     return found._of(runs)
 
 

@@ -1,7 +1,7 @@
 """`lab.compare`, which compares runs, settings or sets of requests, and finds the work affected.
 
-Start with `comparison`, or with `seeds` for sweeps. `steps` says what is compared with what.
-Comparisons of simulations use:
+Start with `comparison`, or with `seeds` for sweeps. `steps` says what is compared with what,
+and `criteria` what counts. Comparisons of simulations use:
 
 - `replicates`: measures each stream over all its work, and per seed or per section of a run.
 - `effects`: tests each metric for a change.

@@ -6,16 +6,16 @@ The search needs only these sums, and there are usually far fewer cells than req
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import Final, Literal, NamedTuple, TypeAlias
+from typing import Final, NamedTuple
 
 import numpy as np
 import polars as pl
 
+from foundation_lab.analytics.changes.criteria import Measure
 from foundation_lab.analytics.changes.populations import AFTER, BEFORE, Populations
+from foundation_lab.analytics.streams.marking import USUAL, Thresholds
 from foundation_lab.recording.storage.row_numbers import codes_among
 from foundation_lab.recording.texts.secrets import column_without_secrets
-
-Measure: TypeAlias = Literal["latency", "tail", "errors", "traffic"]
 
 BLOCKS: Final = 12
 """The blocks of each side. More would be too short for a slow spell, fewer would show no spread."""
@@ -79,7 +79,7 @@ class Cells:
     sums: dict[Measure, np.ndarray]
 
 
-def cells_of(sides: Populations) -> Cells:
+def cells_of(sides: Populations, thresholds: Thresholds = USUAL) -> Cells:
     """Return the cells of two sides, with sums for the measures that both sides have data for."""
     counts = np.bincount(sides.side)
     block = np.concatenate(
@@ -88,7 +88,7 @@ def cells_of(sides: Populations) -> Cells:
     columns = {each.name: _column(each, sides) for each in sides.labels.iter_columns()}
     varied = {name: column for name, column in columns.items() if column is not None}
     first, cell = _numbered([block, *(column.codes for column in varied.values())])
-    terms = _terms(sides)
+    terms = _terms(sides, thresholds)
     return Cells(
         of_request=cell,
         block=block[first],
@@ -165,7 +165,7 @@ def _ranks(values: np.ndarray) -> np.ndarray:
     return (pl.Series(values).rank("dense").cast(pl.Int64) - 1).to_numpy()
 
 
-def _terms(sides: Populations) -> dict[Measure, tuple[np.ndarray, ...]]:
+def _terms(sides: Populations, thresholds: Thresholds) -> dict[Measure, tuple[np.ndarray, ...]]:
     """Return the terms of each measure. Each request is held against its own route before."""
     everything = np.ones(len(sides.side))
     strata = sides.strata.get_columns()
@@ -177,7 +177,7 @@ def _terms(sides: Populations) -> dict[Measure, tuple[np.ndarray, ...]]:
         known = [column for column in strata if not _only_failures_lack(column, sides)]
         own = stratum if len(known) == len(strata) else _strata(known, len(everything))
         terms["errors"] = _of_events(failed, everything * is_shared, own, sides.side)
-    excess, slow_from = _against_usual_durations(sides, stratum)
+    excess, slow_from = _against_usual_durations(sides, stratum, thresholds)
     is_timed = np.isfinite(excess) & is_shared
     if is_timed[sides.side == AFTER].any():
         excess = np.where(is_timed, excess, 0.0)
@@ -198,27 +198,30 @@ def _codes(column: pl.Series) -> np.ndarray:
 
 
 def _against_usual_durations(
-    sides: Populations, stratum: np.ndarray
+    sides: Populations, stratum: np.ndarray, thresholds: Thresholds
 ) -> tuple[np.ndarray, np.ndarray]:
     """Return the logarithm of each duration over its route's usual one, and where its tail is."""
     is_positive = sides.duration > 0
     resolution = sides.duration[is_positive].min() if is_positive.any() else 1.0
     is_earlier = (sides.side == BEFORE) & np.isfinite(sides.duration)
     duration = pl.col("duration")
+    limit = SLOW * pl.max_horizontal(duration.quantile(0.95), resolution)
+    if thresholds.harm > USUAL.harm:  # a slowdown that does not count must not return as outliers
+        limit = pl.max_horizontal(limit, (1 + thresholds.harm) * duration.quantile(0.99))
     usual = (
         pl.DataFrame({"stratum": stratum[is_earlier], "duration": sides.duration[is_earlier]})
         .group_by("stratum")
-        .agg(duration.median(), p95=pl.when(pl.len() >= _FOR_P95).then(duration.quantile(0.95)))
+        .agg(duration.median(), slow=pl.when(pl.len() >= _FOR_P95).then(limit))
     )
-    median, p95 = np.full((2, stratum.max() + 1), np.nan)
+    median, slow = np.full((2, stratum.max() + 1), np.nan)
     median[usual["stratum"].to_numpy()] = usual["duration"].to_numpy()
-    p95[usual["stratum"].to_numpy()] = usual["p95"].to_numpy()
+    slow[usual["stratum"].to_numpy()] = usual["slow"].to_numpy()
     shortest = np.maximum(resolution / 2, _SHORTEST * median)  # a logged 0 has no logarithm
     logarithm = np.log(np.maximum(sides.duration, shortest[stratum]))
-    totals = np.bincount(stratum[is_earlier], logarithm[is_earlier], len(p95))
+    totals = np.bincount(stratum[is_earlier], logarithm[is_earlier], len(slow))
     with np.errstate(invalid="ignore"):  # a new route has no usual duration
-        mean = totals / np.bincount(stratum[is_earlier], minlength=len(p95))
-    return logarithm - mean[stratum], SLOW * np.maximum(p95, resolution)[stratum]
+        mean = totals / np.bincount(stratum[is_earlier], minlength=len(slow))
+    return logarithm - mean[stratum], slow[stratum]
 
 
 def _of_events(

@@ -4,11 +4,10 @@ from __future__ import annotations
 
 from dataclasses import replace
 from itertools import chain
-from typing import TYPE_CHECKING, Any, Final, get_args
+from typing import TYPE_CHECKING, Any
 
-from foundation_lab.analytics.arguments import require_confidence
-from foundation_lab.analytics.changes.cells import Measure
 from foundation_lab.analytics.changes.changed_metrics import Overview
+from foundation_lab.analytics.changes.criteria import MEASURES, Criteria
 from foundation_lab.analytics.changes.objectives import Objectives
 from foundation_lab.analytics.changes.populations import AFTER, NAMES, populations_of
 from foundation_lab.analytics.changes.result import Change, Changes
@@ -29,8 +28,6 @@ from foundation_lab.recording.time_arguments import require_comparable
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
 
-MEASURES: Final[tuple[Measure, ...]] = get_args(Measure)
-
 
 def changes_between(
     before: Any,
@@ -39,17 +36,15 @@ def changes_between(
     by: str | Sequence[str] | None = None,
     measures: str | Sequence[str] = MEASURES,
     confidence: float = 0.95,
+    min_change: float | str | None = None,
 ) -> Changes:
     """Return what changed between two runs, periods or dataframes; `lab.compare` has the rules."""
     runs = dict(zip(NAMES, (before, after), strict=True))
-    return changes_among(runs, by, require_measures(measures), require_confidence(confidence))
+    return changes_among(runs, by, Criteria.of(measures, confidence, min_change))
 
 
 def changes_among(
-    runs: Mapping[str, Any],
-    by: str | Sequence[str] | None,
-    measures: list[Measure],
-    confidence: float,
+    runs: Mapping[str, Any], by: str | Sequence[str] | None, criteria: Criteria
 ) -> Changes:
     """Return how each of some named runs differs from the first."""
     (baseline, first), *others = runs.items()
@@ -57,7 +52,7 @@ def changes_among(
         require_comparable(first, run)
     pairs = [(name if others[1:] else "", first, run) for name, run in others]
     are_runs = all(map(_is_whole_run, runs.values()))
-    found = of_pairs(pairs, by, measures, shared_among(confidence, len(pairs)), are_runs=are_runs)
+    found = of_pairs(pairs, by, criteria.shared_among(len(pairs)), are_runs=are_runs)
     if others[1:]:
         found = against(found, code(baseline))
     recordings = {name: run for name, run in runs.items() if isinstance(run, Events)}
@@ -76,31 +71,25 @@ def changes_among(
 def of_pairs(
     pairs: Iterable[tuple[str, Any, Any]],
     by: str | Sequence[str] | None,
-    measures: list[Measure],
-    confidence: float,
+    criteria: Criteria,
     *,
     are_runs: bool = True,
 ) -> Changes:
     """Return one result for some pairs, each of which is the name of a setting and its two sides.
 
-    The `confidence` applies to each pair.
+    The confidence applies to each pair.
     """
     results = []
     for setting, before, after in pairs:
         if are_runs:
-            both = TwoRuns(before, after, measures, confidence, setting)
-            found = _of_runs(both, by, measures, confidence)
+            both = TwoRuns(before, after, criteria, setting)
+            found = _of_runs(both, by, criteria)
         else:
-            found = _of_requests(before, after, by, measures, confidence)
+            found = _of_requests(before, after, by, criteria)
         runs = [side for side in (before, after) if isinstance(side, Events)]
         advisories = tuple(text for run in runs for text in advisories_on(run))
         results.append(replace(_with_setting(found, setting), _advisories=advisories))
     return results[0] if len(results) == 1 else _together(results)
-
-
-def shared_among(confidence: float, pairs: int) -> float:
-    """Return the confidence that each of some pairs needs, for a `confidence` in all of them."""
-    return 1 - (1 - confidence) / pairs
 
 
 def against(found: Changes, baseline: str) -> Changes:
@@ -119,19 +108,7 @@ def with_verdicts(found: Changes, steps: Sequence[Step], objectives: Objectives 
     )
 
 
-def require_measures(given: str | Sequence[str]) -> list[Measure]:
-    """Return the argument `measures` as a list, or raise `ValueError`."""
-    names = [given] if isinstance(given, str) else list(given)
-    if not names or not set(names) <= set(MEASURES):
-        raise ValueError(
-            f"measures={given!r} is invalid. Expected one or more of: {', '.join(MEASURES)}."
-        )
-    return [measure for measure in MEASURES if measure in names]
-
-
-def _of_runs(
-    runs: TwoRuns, by: str | Sequence[str] | None, measures: list[Measure], confidence: float
-) -> Changes:
+def _of_runs(runs: TwoRuns, by: str | Sequence[str] | None, criteria: Criteria) -> Changes:
     """Compare all work of two runs; the search adds slices of the main kind."""
     if runs.pairs and (runs.shifts or runs.is_partial) and runs.has_total_loss:
         main = runs.pairs[0]
@@ -140,19 +117,15 @@ def _of_runs(
         )
     else:  # the search takes its baseline from the first side, which must be the calmer run
         sides = populations_of(*runs.runs, by, period=runs.period)
-        searched = changed_slices(sides, measures, confidence, mirror=sides.calmer == AFTER)
+        searched = changed_slices(sides, criteria, mirror=sides.calmer == AFTER)
     return runs.result(searched, by_stream=by is None)
 
 
 def _of_requests(
-    before: Any,
-    after: Any,
-    by: str | Sequence[str] | None,
-    measures: list[Measure],
-    confidence: float,
+    before: Any, after: Any, by: str | Sequence[str] | None, criteria: Criteria
 ) -> Changes:
     """Compare dataframes, imports or periods, which only the search can do."""
-    found = changed_slices(populations_of(before, after, by), measures, confidence)
+    found = changed_slices(populations_of(before, after, by), criteria)
     without_outcomes = tuple(
         name for name, side in zip(NAMES, (before, after), strict=True) if lacks_outcomes(side)
     )
@@ -223,6 +196,7 @@ def _together(results: Sequence[Changes]) -> Changes:
         private_columns=distinct("private_columns"),
         settings=every("settings"),
         _overview=Overview.together(overviews) if overviews else None,
+        _thresholds=results[0]._thresholds,
         _without_outcomes=distinct("_without_outcomes"),
         _advisories=distinct("_advisories"),
     )

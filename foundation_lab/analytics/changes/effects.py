@@ -154,7 +154,8 @@ def _test_of(stream: Contrast, metric: str) -> PairedTest:
     if known.any() and (stream.has_seeds or len(known) >= BLOCKS / 2):
         found = paired_test(known, after - before, 0.95, are_sections=not stream.has_seeds)
         p_value = found.p_value
-    return PairedTest(metric, before, after, stream.thresholds.visible, p_value)
+    thresholds = USUAL if metric == "unfinished" else stream.thresholds  # no hang is excused
+    return PairedTest(metric, before, after, thresholds.visible, p_value)
 
 
 def _effect(stream: Contrast, test: PairedTest, mark: Mark) -> Effect:

@@ -13,17 +13,14 @@ from typing import Final, NamedTuple, TypeAlias
 import numpy as np
 
 from foundation_lab.analytics.changes import significance
-from foundation_lab.analytics.changes.cells import BLOCKS, FEWEST, Cells, Measure
+from foundation_lab.analytics.changes.cells import BLOCKS, FEWEST, Cells
+from foundation_lab.analytics.changes.criteria import Measure
 from foundation_lab.analytics.changes.populations import AFTER, BEFORE
 from foundation_lab.analytics.changes.significance import Test
+from foundation_lab.analytics.streams.marking import USUAL, Thresholds, is_marked
 
-LEAST_RATIO: Final[dict[Measure, float]] = {
-    "latency": 1.2,
-    "tail": 2,
-    "errors": 1.5,
-    "traffic": 1.5,
-}
-"""Smaller changes are not reported, however certain they are."""
+_LEAST_CHANGE: Final = {"tail": 1.0, "traffic": 0.5}
+"""Smaller changes of these shares are not reported, however certain they are."""
 
 LEAST_MOVE: Final[dict[Measure, float]] = {"traffic": 0.05, "tail": 0.01}
 """Nor are smaller moves of a share. Those of traffic are mostly visits of single users, and those
@@ -93,25 +90,37 @@ class _Candidate(NamedTuple):
     dispersion: float = 0.0
 
 
+def least_change(measure: str, thresholds: Thresholds = USUAL) -> float:
+    """Return the smallest relative change of a measure that the search reports."""
+    own = {"latency": thresholds.harm, "errors": thresholds.errors_of_slices}
+    return (own | _LEAST_CHANGE)[measure]
+
+
 class Search:
     """The search for one measure.
 
     Args:
         cells: The cells of both sides.
         measure: What is compared.
+        least: The `least_change` of that measure.
         error_rate: The chance of any finding if nothing changed.
         lengths: The lengths of the two periods, if they follow each other and are known.
     """
 
     def __init__(
-        self, cells: Cells, measure: Measure, error_rate: float, lengths: np.ndarray | None
+        self,
+        cells: Cells,
+        measure: Measure,
+        least: float,
+        error_rate: float,
+        lengths: np.ndarray | None,
     ) -> None:
         self._cells, self._measure, self._lengths = cells, measure, lengths
         self._terms = cells.sums[measure]
         self._is_earlier = cells.block < BLOCKS
         self._requests = np.bincount(~self._is_earlier, self._terms[0], 2)
         self._error_rate = error_rate / (MAX_CONDITIONS + 1)  # for each number of conditions
-        self._least_effect = math.log(LEAST_RATIO[measure])
+        self._least, self._least_effect = least, math.log1p(least)
         self._columns = {
             name: column
             for name, column in cells.columns.items()
@@ -320,7 +329,7 @@ class Search:
         return significance.compare_means(sums) if is_mean else significance.compare_shares(sums)
 
     def _is_certain(self, test: Test, limit: np.ndarray) -> np.ndarray:
-        """Return whether the interval excludes 1; for the tail, whether it excludes `LEAST_RATIO`.
+        """Return whether the interval excludes 1; for the tail, also the `least_change`.
 
         The tails of real services drift from minute to minute by more than blocks can show.
         """
@@ -332,10 +341,14 @@ class Search:
         return is_certain
 
     def _is_large(self, test: Test, sums: np.ndarray) -> np.ndarray:
-        is_large: np.ndarray = np.abs(test.own_effect) > self._least_effect
+        trials, events = sums[:2].sum(axis=-1)
+        shares, ratio = events / np.maximum(trials, 1), np.exp(test.own_effect)
+        # The ratio leaves out the mix of routes. Only an error rate also depends on its level.
+        before = np.ones(len(ratio))
+        if self._measure == "errors":
+            before = np.where(ratio > 1, shares[:, AFTER] / ratio, shares[:, BEFORE])
+        is_large: np.ndarray = is_marked(self._measure, before, before * ratio, self._least)
         if self._measure in LEAST_MOVE:
-            trials, events = sums[:2].sum(axis=-1)
-            shares = events / np.maximum(trials, 1)
             is_large &= np.abs(shares[:, AFTER] - shares[:, BEFORE]) > LEAST_MOVE[self._measure]
         return is_large
 

@@ -43,6 +43,7 @@ from foundation_lab.units.values import SECONDS
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 
+    from foundation_lab.analytics.changes.criteria import Criteria
     from foundation_lab.analytics.changes.effects import Effect
     from foundation_lab.analytics.changes.skipped_steps import Skip
     from foundation_lab.analytics.changes.steps import Step
@@ -50,6 +51,7 @@ if TYPE_CHECKING:
     from foundation_lab.analytics.explore.subjects import Subject
     from foundation_lab.analytics.explore.survey import Survey
     from foundation_lab.analytics.runs import Sweep
+    from foundation_lab.analytics.streams.marking import Thresholds
     from foundation_lab.recording.work.journeys.members import Reach
     from foundation_lab.recording.work.kinds import Kind
     from foundation_lab.units.values import Formatter
@@ -86,10 +88,10 @@ def across_seeds(
     sweeps: Sequence[Sweep],
     steps: Sequence[Step],
     by: str | Sequence[str] | None,
-    measures: Collection[str],
-    confidence: float,
+    criteria: Criteria,
 ) -> Changes:
     """Return what the steps change, within one sweep or from the first of two to the second."""
+    measures, confidence, thresholds = criteria
     query = Query(by=as_names(by))
     surveys = [survey_of("compare", one, query, partial(_of_run, runs=len(one))) for one in sweeps]
     earlier, later = _runs_by_setting(surveys[0]), _runs_by_setting(surveys[-1])
@@ -107,7 +109,7 @@ def across_seeds(
     streams: _Contrasts = {}
     skips: list[Skip] = []
     for step, own in pairs.items():
-        streams |= _contrasts(own, scope.keys, step.setting, has_seeds=has_seeds)
+        streams |= _contrasts(own, scope.keys, step.setting, thresholds, has_seeds=has_seeds)
         before, after = ([run.reach for run in side] for side in zip(*own, strict=True))
         skips += skips_between(before, after, step.setting)
     ordinary = {stream: own for stream, own in streams.items() if not own.is_end_to_end}
@@ -152,7 +154,12 @@ def _runs_by_setting(survey: Survey[_OfRun]) -> dict[int, dict[int, _OfRun]]:
 
 
 def _contrasts(
-    pairs: Sequence[tuple[_OfRun, _OfRun]], keys: Sequence[str], setting: str, *, has_seeds: bool
+    pairs: Sequence[tuple[_OfRun, _OfRun]],
+    keys: Sequence[str],
+    setting: str,
+    thresholds: Thresholds,
+    *,
+    has_seeds: bool,
 ) -> _Contrasts:
     """Return each stream of one step. An end-to-end stream must exist on both sides."""
     found: _Contrasts = {}
@@ -171,6 +178,7 @@ def _contrasts(
             sides=(before, after),
             setting=setting,
             has_seeds=has_seeds,
+            thresholds=thresholds,
         )
         unrelated = first.unrelated.intersection(*(one.unrelated for one in others))
         found[stream] = first._replace(unrelated=unrelated)

@@ -10,10 +10,11 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.analytics.changes import significance
-from foundation_lab.analytics.changes.cells import BLOCKS, FEWEST, Cells, Measure, cells_of
+from foundation_lab.analytics.changes.cells import BLOCKS, FEWEST, cells_of
+from foundation_lab.analytics.changes.criteria import Criteria, Measure
 from foundation_lab.analytics.changes.populations import AFTER, BEFORE, NAMES, Populations
 from foundation_lab.analytics.changes.result import GROSS_MOVE, Change, Changes
-from foundation_lab.analytics.changes.search import LEAST_RATIO, MAX_CONDITIONS, Estimate, Search
+from foundation_lab.analytics.changes.search import MAX_CONDITIONS, Estimate, Search, least_change
 from foundation_lab.measures.durations import percentiles_of
 from foundation_lab.units.formatting import plural, share_text
 
@@ -27,15 +28,11 @@ _INSTANTS: Final = 1e6
 """A rate is tested as a share of instants, of which there are so many for each request."""
 
 
-def changed_slices(
-    sides: Populations, measures: list[Measure], confidence: float, *, mirror: bool = False
-) -> Changes:
+def changed_slices(sides: Populations, criteria: Criteria, *, mirror: bool = False) -> Changes:
     """Return the result of the search; with `mirror`, that of the swapped sides, turned back."""
     sides = sides.swapped() if mirror else sides
-    comparison = _Comparison(
-        sides, cells_of(sides), (1 - confidence) / len(measures), mirror=mirror
-    )
-    for measure in measures:
+    comparison = _Comparison(sides, criteria, mirror=mirror)
+    for measure in criteria.measures:
         comparison.add(measure)
     return comparison.result()
 
@@ -50,13 +47,13 @@ def _on_samples(before: float, after: float) -> list[str]:
 class _Comparison:
     """Collects the findings and notes of one measure after another."""
 
-    def __init__(
-        self, sides: Populations, cells: Cells, error_rate: float, *, mirror: bool
-    ) -> None:
+    def __init__(self, sides: Populations, criteria: Criteria, *, mirror: bool) -> None:
         self._mirror = mirror
         self._later = BEFORE if mirror else AFTER
-        self._sides, self._cells, self._error_rate = sides, cells, error_rate
-        self._everything = np.ones(len(cells.block), dtype=bool)
+        self._sides, self._thresholds = sides, criteria.thresholds
+        self._cells = cells_of(sides, self._thresholds)
+        self._error_rate = (1 - criteria.confidence) / len(criteria.measures)
+        self._everything = np.ones(len(self._cells.block), dtype=bool)
         self._steady_latency = self._everything
         self._findings: list[Change] = []
         self._undecided: list[Change] = []
@@ -74,7 +71,8 @@ class _Comparison:
                 lacking = "outcomes" if measure == "errors" else "durations of the same routes"
                 self._notes.append(f"Not compared: {measure}; it needs {lacking} on both sides.")
             return
-        search = Search(self._cells, measure, self._error_rate, self._lengths)
+        least = least_change(measure, self._thresholds)
+        search = Search(self._cells, measure, least, self._error_rate, self._lengths)
         whole = search.estimate((), self._everything)
         if whole is None:
             needed = f"{FEWEST} {plural(self._sides.noun)}"
@@ -115,6 +113,7 @@ class _Comparison:
             columns=tuple(self._cells.columns),
             notes=tuple(self._notes),
             noun=self._sides.noun,
+            _thresholds=self._thresholds,
         )
 
     def _name_of(self, left: np.ndarray) -> str:
@@ -126,7 +125,7 @@ class _Comparison:
         change = self._described(measure, estimate)
         worst = np.nanmax(change.blocks["slice"].to_numpy()[:BLOCKS])
         is_gross = measure == "errors" and change.after - change.before > GROSS_MOVE
-        if is_gross or change.after > LEAST_RATIO[measure] * worst:
+        if is_gross or change.after > (1 + least_change(measure, self._thresholds)) * worst:
             self._undecided.append(change)
 
     def _note_new_routes(self) -> None:
@@ -159,7 +158,7 @@ class _Comparison:
         sums = np.stack([instants, counts])[:, None]
         test = significance.compare_shares(sums)
         limit = test.limit(self._error_rate / (MAX_CONDITIONS + 1))[0]
-        if test.deviance[0] <= limit or abs(test.effect[0]) <= math.log(LEAST_RATIO["traffic"]):
+        if test.deviance[0] <= limit or abs(test.effect[0]) <= math.log1p(least_change("traffic")):
             return
         low, high = significance.interval_of_shares(sums, limit)
         rates = counts / seconds

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from foundation_lab.analytics.changes.search import LEAST_RATIO
+from foundation_lab.analytics.changes.search import least_change
 from foundation_lab.recording.work.kinds import quantity_of
 from foundation_lab.units.formatting import (
     count_text,
@@ -37,7 +37,7 @@ def verdict(result: Changes) -> str:
         sentences.append(f"The evidence has {count_text(len(others), 'further change')}.")
     doubt = "That came in a few bursts, so it may be chance."
     sentences += [f"{_finding(each)} {doubt}" for each in result.undecided[:_NAMED]]
-    sentences += [_slight(each) for each in result._unstated if each._is_clear]
+    sentences += [_slight(each, result) for each in result._unstated if each._is_clear]
     if sentences or any(each._is_gross for each in result._doubtful):
         sentences += [f"{_finding(each)} That may be chance." for each in result._doubtful]
         return " ".join(sentences)
@@ -62,8 +62,8 @@ def _finding(change: Change) -> str:
     return f"{subject} {_VERBS[change.measure][change.ratio > 1]}: {_size(change)}."
 
 
-def _slight(change: Change) -> str:
-    least = LEAST_RATIO["latency" if change.measure == "latency" else "errors"]
+def _slight(change: Change, result: Changes) -> str:
+    least = 1 + least_change(change.measure, result._thresholds)
     reason = f"a finding needs a factor of {least:g} within the same routes"
     return f"{_finding(change)} That is significant, but {reason}."
 

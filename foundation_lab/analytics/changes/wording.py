@@ -148,6 +148,7 @@ def footer(found: Overview) -> list[str]:
     return [
         "before → after" + "; * marks a significant change" * bool(found.moves),
         found.scope,
+        *(row.thresholds.scope for row in found.rows[:1]),
         "tests are paired by seed" * found.has_seeds,
         "latency and throughput exclude failures" * has_failures,
         *phrases.on_durations(Label((row.name,), quantity=row.quantity) for row in found.rows),

@@ -22,6 +22,7 @@ from foundation_lab.analytics.fault_effects import noise
 from foundation_lab.analytics.stats.autocorrelation import BATCHES
 from foundation_lab.analytics.stats.short_arrays import quantiles_of
 from foundation_lab.analytics.streams.ledger import Ledger
+from foundation_lab.analytics.streams.marking import USUAL, Thresholds
 from foundation_lab.measures.items import ROUNDING, Items
 from foundation_lab.recording.work.kinds import Kind
 
@@ -31,7 +32,7 @@ Measure: TypeAlias = Literal["errors", "unfinished", "latency", "tail", "wait", 
 - ``errors``: the share of the ended work that failed.
 - ``unfinished``: the share of all work that is overdue.
 - ``latency``: the mean logarithm of the durations of successes, which shows the typical one.
-- ``tail``: the share of the successes that took `MUCH_SLOWER` times the lower p99 of the two runs.
+- ``tail``: the share of the successes that took `outlier_factor` times the runs' lower p99.
 - ``wait``: the mean wait of all work that has not failed, in which open work counts with its age.
 - ``rate``: the items that began per second.
 """
@@ -111,6 +112,7 @@ class Pair:
         horizons: The start and the end of each run.
         part_of: The pair of the whole runs, if this one is a result of `between`.
         unrelated: For journeys, the kind and name of the streams that they reach in neither run.
+        thresholds: The smallest changes that count.
     """
 
     kind: Kind
@@ -120,6 +122,7 @@ class Pair:
     horizons: tuple[tuple[float, float], tuple[float, float]]
     part_of: Pair | None = None
     unrelated: frozenset[tuple[str, str]] = frozenset()
+    thresholds: Thresholds = USUAL
     _dispersions: dict[Measure, float] = field(default_factory=dict, init=False, repr=False)
 
     def __getstate__(self) -> dict[str, Any]:
@@ -149,6 +152,11 @@ class Pair:
         return not {*self.before.groups}.isdisjoint(self.after.groups)
 
     @property
+    def outlier_factor(self) -> float:
+        """A p99 has grown by this factor if `TAIL` more of the work counts as outliers."""
+        return max(MUCH_SLOWER, 1 + self.thresholds.harm)
+
+    @property
     def is_new(self) -> bool:
         """Whether only the second run has this stream, while both have work of its kind."""
         return self.group is not None and self.group not in self.before.groups
@@ -156,7 +164,7 @@ class Pair:
     def of_group(self, group: str) -> Pair:
         """Return one of the pooled streams, in the whole runs."""
         before, after = (run.of_group(group) for run in self.whole.runs)
-        return Pair(self.kind, group, before, after, self.horizons)
+        return Pair(self.kind, group, before, after, self.horizons, thresholds=self.thresholds)
 
     def means_by_stream(self, measure: Measure) -> list[dict[str, float]]:
         """Return for each run the level of a measure in each of the pooled streams."""
@@ -198,7 +206,8 @@ class Pair:
     def swapped(self) -> Pair:
         """The same work as it is seen from the second run."""
         whole = self.part_of and self.part_of.swapped
-        pair = Pair(self.kind, self.group, self.after, self.before, self.horizons[::-1], whole)
+        horizons = self.horizons[::-1]
+        pair = replace(self, before=self.after, after=self.before, horizons=horizons, part_of=whole)
         vars(pair)["_totals"] = self._totals[::-1]  # each takes as much memory as the work itself
         return pair
 
@@ -253,7 +262,10 @@ class Pair:
                 shortest = _SHORTEST * self.whole._usual_wait
                 counts, values = items.is_ok, np.log(np.maximum(items.elapsed, shortest))
             case "tail":
-                counts, values = items.is_ok, items.elapsed > MUCH_SLOWER * self.whole._usual_p99
+                counts, values = (
+                    items.is_ok,
+                    items.elapsed > self.outlier_factor * self.whole._usual_p99,
+                )
             case "unfinished":
                 values = items.is_lost
             case "rate":
@@ -429,7 +441,7 @@ class Pair:
         return min(runs, default=(0.0, 0.0))[1]
 
 
-def compare(before: Ledger, after: Ledger) -> list[Pair]:
+def compare(before: Ledger, after: Ledger, thresholds: Thresholds = USUAL) -> list[Pair]:
     """Pair each kind of work in two runs, and each client, queue or protocol of either run.
 
     A small client can suffer without a trace in the figures of all requests.
@@ -438,7 +450,7 @@ def compare(before: Ledger, after: Ledger) -> list[Pair]:
     for name, kind in (before.kinds | after.kinds).items():
         nothing = (before.items | after.items)[name][:0]
         first, second = before.items.get(name, nothing), after.items.get(name, nothing)
-        pairs.append(whole := Pair(kind, None, first, second, horizons))
+        pairs.append(whole := Pair(kind, None, first, second, horizons, thresholds=thresholds))
         groups = sorted({*first.groups, *second.groups})
         if 1 < len(groups) <= MOST_GROUPS:
             pairs += map(whole.of_group, groups)

@@ -25,6 +25,7 @@ from foundation_lab.analytics.fault_effects.reactions import (
 from foundation_lab.analytics.fault_effects.shifts import are_equal_until
 from foundation_lab.analytics.streams.end_to_end import DerivedWork, derived_work
 from foundation_lab.analytics.streams.ledger import Ledger, ledger_of
+from foundation_lab.analytics.streams.marking import USUAL, Thresholds
 from foundation_lab.recording.events import Events
 from foundation_lab.recording.fault_spans import fault_spans
 from foundation_lab.telemetry.events import agent, fault
@@ -70,11 +71,13 @@ class Finding(NamedTuple):
 class FaultEffects:
     """Measures the faults of a run on all kinds of work, or on `only` one."""
 
-    def __init__(self, run: Events, only: str | None = None) -> None:
+    def __init__(
+        self, run: Events, only: str | None = None, thresholds: Thresholds = USUAL
+    ) -> None:
         spans = fault_spans(run).select("plan", "kind", "service", "start", "end", "open")
         self.faults = [Occurrence(*row) for row in spans.iter_rows()]
         self.ledger = ledger_of(run, only)
-        self._run = run
+        self._run, self._thresholds = run, thresholds
         self._has_end_to_end = only is None and bool(self.faults)
         self._reactions = reactions_of(run)
         self._strikes = run.frame(fault.Struck, ["time"])["time"]
@@ -116,12 +119,12 @@ class FaultEffects:
         return are_equal_until(self._pairs(counterfactual), first)
 
     def _pairs(self, counterfactual: Counterfactual) -> list[Pair]:
-        return compare(counterfactual.ledger, self.ledger)
+        return compare(counterfactual.ledger, self.ledger, self._thresholds)
 
     def _end_to_end(self, baseline: DerivedWork | None) -> list[EndToEnd]:
         if not (self._has_end_to_end and baseline and baseline.ledger.kinds):
             return []
-        return pair_end_to_end(baseline, self._derived)
+        return pair_end_to_end(baseline, self._derived, self._thresholds)
 
     @cached_property
     def _derived(self) -> DerivedWork:

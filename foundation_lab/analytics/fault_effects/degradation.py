@@ -1,4 +1,4 @@
-"""The single rule that decides whether work is worse in one run than in another.
+"""Decides whether work is worse in one run than in another, by the rule of `is_marked`.
 
 Suppose that a client sends 1,000 requests in 100 s, and every tenth one fails. In a second run, a
 fault raises the error rate from 10 % to 30 % between 40 s and 60 s. It also shifts the random
@@ -38,6 +38,7 @@ from foundation_lab.analytics.fault_effects.comparison import (
 )
 from foundation_lab.analytics.fault_effects.mix import change_from_mix, is_mostly_mix
 from foundation_lab.analytics.fault_effects.reactions import is_clearly_more
+from foundation_lab.analytics.streams.marking import USUAL, is_marked
 from foundation_lab.measures.backlog import SMALLEST_BACKLOG
 from foundation_lab.measures.items import Items, State
 
@@ -46,8 +47,8 @@ DEVIATIONS: Final = 5.0
 skewed, so the usual 3 are not enough: 2.5 doubled the false alarms in very busy queues, and 10
 changed the verdict on 7 of 90 replays."""
 
-TOLERANCE: Final = 0.2
-"""A difference is large from this share on. Work that is worse by less is served alike."""
+TOLERANCE: Final = USUAL.harm
+"""Work that is worse by less than this share is served alike, unless `min_change` is given."""
 
 FEW: Final = 16
 """The mean wait of fewer items says little: even without a queue, it varies by a quarter."""
@@ -134,26 +135,21 @@ def _is_large_and_clear(
     if len(pair.whole.before) >= FEW and (has_no_work := np.isnan(before)).any():
         usual, _ = pair.whole.levels(measure, *WHOLE_RUN)  # it stands in for such periods
         before = np.where(has_no_work, usual, before)
-    is_both = _is_large(before, after, measure)
+    is_both = _is_large(pair, measure, before, after)
     if is_both.any():  # most differences are small, and the noise is costly to estimate
         is_both &= pair.within(measure, starts, ends)._replace(before=before).is_clear(deviations)
     return is_both
 
 
-def _is_large(before: np.ndarray, after: np.ndarray, measure: Measure) -> np.ndarray:
-    rise = after - before
-    match measure:
-        case "rate":
-            is_large = -rise > TOLERANCE * before
-        case "errors":  # work that mostly fails is judged by the successes that it loses
-            is_large = rise > TOLERANCE * np.minimum(before, 1 - before)
-        case "latency":
-            is_large = rise > np.log1p(TOLERANCE)
-        case "tail":  # fewer outliers do not reach the p99
-            is_large = rise > TAIL
-        case _:
-            is_large = rise > TOLERANCE * before
-    return np.asarray(is_large)
+def _is_large(pair: Pair, measure: Measure, before: np.ndarray, after: np.ndarray) -> np.ndarray:
+    if measure == "tail":  # fewer outliers do not reach the p99
+        return np.asarray(after - before > TAIL)
+    if measure == "latency":  # its levels are logarithms
+        before, after = np.exp(before), np.exp(after)
+    # No `min_change` excuses work that hangs or stops.
+    least = TOLERANCE if measure in {"rate", "unfinished"} else pair.thresholds.harm
+    is_worse = after < before if measure == "rate" else after > before
+    return np.asarray(is_worse & is_marked(measure, before, after, least))
 
 
 def is_harmed(
@@ -193,7 +189,9 @@ def is_due_to_mix(pair: Pair, measure: Measure, starts: np.ndarray, ends: np.nda
         return may_be
     found = pair.within(measure, starts, ends)
     found = found._replace(before=found.before + change_from_mix(pair, measure, starts, ends))
-    is_slower_anyway = _is_large(found.before, found.after, measure) & found.is_clear(DEVIATIONS)
+    is_slower_anyway = _is_large(pair, measure, found.before, found.after) & found.is_clear(
+        DEVIATIONS
+    )
     return np.asarray(may_be & ~is_slower_anyway)
 
 

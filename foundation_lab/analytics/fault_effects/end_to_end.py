@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Final, Literal, NamedTuple, TypeAlias
 
 from foundation_lab.analytics.fault_effects.comparison import MOST_GROUPS, Pair
 from foundation_lab.analytics.fault_effects.degradation import TOLERANCE
+from foundation_lab.analytics.streams.marking import USUAL, Thresholds
 from foundation_lab.recording.work.kinds import REQUESTS
 
 if TYPE_CHECKING:
@@ -70,14 +71,16 @@ def topic_of(measure: str) -> Topic:
     return _TOPICS.get(measure, "delay")
 
 
-def pair_end_to_end(before: DerivedWork, after: DerivedWork) -> list[EndToEnd]:
+def pair_end_to_end(
+    before: DerivedWork, after: DerivedWork, thresholds: Thresholds = USUAL
+) -> list[EndToEnd]:
     """Pair the end-to-end streams that the analyses show for either run, if both runs have them."""
     found, horizons = [], (before.ledger.horizon, after.ledger.horizon)
     for name, kind in after.ledger.kinds.items():
         if name not in before.ledger.kinds:
             continue
         first, second = before.ledger.items[name], after.ledger.items[name]
-        whole = Pair(kind, None, first, second, horizons)
+        whole = Pair(kind, None, first, second, horizons, thresholds=thresholds)
         shown = {group for own, group in before.shown | after.shown if own == name}
         groups = sorted(shown.intersection(first.groups, second.groups))
         pairs = [whole] if len(groups) > MOST_GROUPS else map(whole.of_group, groups)

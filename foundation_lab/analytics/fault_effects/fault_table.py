@@ -14,7 +14,6 @@ from functools import cached_property, partial
 from typing import Literal, TypeAlias
 
 from foundation_lab.analytics.fault_effects.comparison import MUCH_SLOWER, Pair
-from foundation_lab.analytics.fault_effects.degradation import TOLERANCE
 from foundation_lab.analytics.fault_effects.episodes import (
     Effect,
     Episode,
@@ -138,7 +137,7 @@ class FaultRow:
         """The metrics that degraded, largest change first."""
         harmed, found = self.effect.harmed, []
 
-        def worse(*metrics: str, by: float = TOLERANCE) -> list[str]:
+        def worse(*metrics: str, by: float = self.effect.pair.thresholds.harm) -> list[str]:
             return [metric for metric in metrics if self.worsening(metric) > math.log1p(by)]
 
         if "errors" in harmed or "unfinished" in harmed:

@@ -8,12 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 import polars as pl
 
-from foundation_lab.analytics.changes.comparison import (
-    against,
-    of_pairs,
-    shared_among,
-    with_verdicts,
-)
+from foundation_lab.analytics.changes.comparison import against, of_pairs, with_verdicts
 from foundation_lab.analytics.changes.objectives import SIDE, Objectives
 from foundation_lab.analytics.changes.populations import NAMES
 from foundation_lab.analytics.changes.seeds import across_seeds
@@ -29,17 +24,13 @@ from foundation_lab.prose import code, plain
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence
 
-    from foundation_lab.analytics.changes.cells import Measure
+    from foundation_lab.analytics.changes.criteria import Criteria
     from foundation_lab.analytics.changes.result import Changes
     from foundation_lab.experiments.results import Results, Runs
 
 
 def changes_in_sweeps(
-    before: Results,
-    after: Results | None,
-    by: str | Sequence[str] | None,
-    measures: list[Measure],
-    confidence: float,
+    before: Results, after: Results | None, by: str | Sequence[str] | None, criteria: Criteria
 ) -> Changes:
     """Return what differs between two sweeps, or between the first setting and each other one."""
     places, later = _places(before, after), before if after is None else after
@@ -49,12 +40,11 @@ def changes_in_sweeps(
         for old, new in places
     ]
     if all(_is_one_recording(runs) for side in (before, later) for runs in side.runs):
-        each = shared_among(confidence, len(steps))
-        found = of_pairs(_recordings(before, later, steps), by, measures, each)
+        found = of_pairs(_recordings(before, later, steps), by, criteria.shared_among(len(steps)))
         found = replace(found, settings=tuple(step.setting for step in steps))
     else:
         sweeps = [before] if after is None else [before, after]
-        found = across_seeds(sweeps, steps, by, measures, confidence)
+        found = across_seeds(sweeps, steps, by, criteria)
     found = against(found, code(_label(before, 0)) if after is None else old_values)
     return with_verdicts(found, steps, _objectives(before, after, steps, (old_values, edits)))
 

@@ -16,6 +16,7 @@ from foundation_lab.analytics.fault_effects.counterfactual import (
 )
 from foundation_lab.analytics.fault_effects.episodes import Episode
 from foundation_lab.analytics.objectives.error_budget import splits_of
+from foundation_lab.analytics.streams.marking import USUAL, Thresholds
 from foundation_lab.errors import DoubtfulUserWarning, warn
 from foundation_lab.experiments.impact.counterfactuals import (
     counterfactual_without,
@@ -50,6 +51,7 @@ def impact(
     model: ModelFunction | None = None,
     *,
     work: str | None = None,
+    min_change: float | str | None = None,
 ) -> Impact:
     """Measure the effect of each injected fault by rerunning the model without it.
 
@@ -69,6 +71,8 @@ def impact(
         model: The model function that produced a saved recording. See `lab.load`.
         work: Kind of work to measure, such as ``"requests"`` or ``"sessions"``. Defaults to all
             kinds, including end-to-end streams, which cannot be selected on their own.
+        min_change: The smallest rise in latency or error rate that counts as harm, as in
+            `lab.compare`. Defaults to 20%.
 
     Returns:
         An `Impact` that compares each affected stream with and without the fault.
@@ -94,6 +98,7 @@ def impact(
         >>> effects.frame.select("kind", "service", "recovered", "extra_failures").row(0)
         ('outage', 'db', 30.0, 20)
     """
+    thresholds = Thresholds.of(min_change)
     run = _recording_of(run) if model is None else with_function(run, model)
     if work is not None:
         work = work_named(run, work).kind.name  # refuses an unknown name
@@ -103,7 +108,7 @@ def impact(
                 "automatically if they show degradation that the other streams do not."
             )
     warn_if_redefined(model_for_counterfactuals(run))  # refuses a run that cannot be repeated
-    found = _measured(run, work)
+    found = _measured(run, work, thresholds)
     if found.caution == _NOT_DETERMINISTIC:
         warn(
             f"{run.facts.name} is not deterministic: a rerun diverged before the fault began. "
@@ -123,8 +128,8 @@ def impact_for_report(run: Recording, faults: int) -> Impact | str:
 
 
 @heeding_interrupts()
-def _measured(run: Recording, work: str | None = None) -> Impact:
-    measured = FaultEffects(run, work)
+def _measured(run: Recording, work: str | None = None, thresholds: Thresholds = USUAL) -> Impact:
+    measured = FaultEffects(run, work, thresholds)
     if not measured.faults:
         return Impact(run, ())
     plans = dict.fromkeys(fault.plan for fault in measured.faults)

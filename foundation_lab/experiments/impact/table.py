@@ -92,7 +92,11 @@ def fault_card(
     return Card(
         sentence(headline),
         fault_table(shown, write),
-        [*wording.scope(shown, len(rows) - len(shown)), f"seed {run.facts.seed}"],
+        [
+            *wording.scope(shown, len(rows) - len(shown)),
+            f"seed {run.facts.seed}",
+            lead.effect.pair.thresholds.scope,
+        ],
         cautions,
         findings=lines,
     )

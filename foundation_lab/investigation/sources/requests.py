@@ -5,16 +5,15 @@ from __future__ import annotations
 import math
 from collections.abc import Mapping, Sequence
 from functools import cache, cached_property
-from typing import Final, NamedTuple, cast
+from typing import Final, NamedTuple
 
 import numpy as np
 import polars as pl
 
-from foundation_lab.analytics.changes.cells import Measure
 from foundation_lab.analytics.changes.comparison import changes_between
 from foundation_lab.analytics.changes.redaction import without_values
 from foundation_lab.analytics.changes.result import Change
-from foundation_lab.analytics.changes.search import LEAST_RATIO
+from foundation_lab.analytics.changes.search import least_change
 from foundation_lab.investigation.clues import HINT, USUAL, Clue, below
 from foundation_lab.investigation.period import Period
 from foundation_lab.investigation.z_scores import least_score
@@ -126,7 +125,7 @@ def _stands_out(change: Change, changes: Sequence[Change]) -> bool:
 
     If all requests suffer alike, the slice that did best before has the largest ratio.
     """
-    factor = LEAST_RATIO[cast("Measure", change.measure)]  # a regression is never one of the rate
+    factor = 1 + least_change(change.measure)  # a regression is never one of the rate
     return all(
         change.after - change.before > factor * (others.after - others.before)
         for others in changes
