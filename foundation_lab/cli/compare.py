@@ -26,7 +26,14 @@ from foundation_lab.cli.app import (
     say,
     show,
 )
-from foundation_lab.cli.compare_files import After, By, compare_files, require_scenario
+from foundation_lab.cli.compare_files import (
+    After,
+    By,
+    MinChange,
+    compare_files,
+    min_change_of,
+    require_scenario,
+)
 from foundation_lab.cli.models import runnable
 from foundation_lab.cli.sweep import (
     Scheduler,
@@ -95,6 +102,7 @@ def compare(
     workers: Workers = None,
     scheduler: Scheduler = None,
     by: By = None,
+    min_change: MinChange = None,
 ) -> None:
     """Compare a scenario's variants, or two recordings or logs.
 
@@ -102,8 +110,8 @@ def compare(
 
     With two recordings, logs or trace files, reports the routes and attributes whose latency,
     errors or traffic changed. In this mode, --set takes the same parsing options as for import.
-    Exits with code 1 if work became slower, fails more often or gets stuck, and 2 if the result is
-    inconclusive.
+    Exits with code 1 if an objective or rule is newly broken, or work became slower, fails more
+    often or gets stuck, and 2 if the result is inconclusive.
 
     Two model functions, such as old.py:shop new.py:shop, are run once each and compared in the same
     way.
@@ -111,11 +119,11 @@ def compare(
     from foundation_lab.output.ownership import COMPARISON
     from foundation_lab.output.reservation import reserved
 
-    output = None
+    least, output = min_change_of(min_change), None
     if out is not None:
         output = context.with_resource(reserved(out, COMPARISON, force=force, cli=True))
     if after is not None:
-        compare_files(context, scenario, after, output)
+        compare_files(context, scenario, after, output, least)
         return
     require_scenario(scenario, by)
     options = execution(context, None if seeds == 1 else folder_for(scenario))
@@ -142,6 +150,7 @@ def compare(
     with reported() as problems:
         results = lab.sweep(given, settings, seeds=seeds, **options)
     if not results.interrupted:
+        results = results._counting_from(least)
         metrics = _metrics(results)
         figure = None if output is None else write_comparison(results, output, metrics)
         _print(results, metrics, figure, as_json=as_json)

@@ -102,15 +102,18 @@ def compare(
         match the slice's other conditions.
 
         If the runs have **objectives**, a table of their verdicts comes first, and a changed
-        verdict is the headline. It is not one of the `regressions`; see `Changes.objective_table`.
+        verdict is the headline. A newly missed objective is a regression however small the change,
+        as is a newly violated rule. In sweeps, so is an objective that significantly more runs
+        miss. One that loses its verdict is `undecided`, as is a rare miss in a sweep that has more
+        seeds than the baseline.
 
         **Two simulations** are displayed as a headline and a table with one row per stream. Error
         rate and p50, mean and p99 latency are tested over 12 sections of the runs, and incidents
         such as a short outage are detected as in `lab.impact`. Any significant change of at least
-        1% is a finding, and a degradation of at least 20% is a regression. `undecided` stays empty,
-        because seeds often differ widely. A warm-up is skipped, and if a run was interrupted, both
-        are compared only up to that time. A figure that work of unknown outcome leaves open is
-        shown as its bounds, and has changed only if they do not overlap.
+        1% is a finding, and a degradation of at least 20% is a regression. No metric is
+        `undecided`, because seeds often differ widely. A warm-up is skipped, and if a run was
+        interrupted, both are compared only up to that time. A figure that work of unknown outcome
+        leaves open is shown as its bounds, and has changed only if they do not overlap.
 
         An end-to-end stream gets a row if it shows a change that the other streams do not. A stream
         that only one run has is marked as new or gone, and its latency is not compared.

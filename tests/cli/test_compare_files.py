@@ -77,11 +77,10 @@ def test_the_gate_does_not_pass_an_outage_in_a_folder_of_logs(tmp_path):
     )
 
 
-def test_a_newly_missed_objective_leads_but_keeps_the_exit_code(tmp_path):
+def test_a_newly_missed_objective_leads_and_fails_the_command(tmp_path):
     limits = (("orders.p50", "52ms"),)
     bakery_run(limits=limits).save(tmp_path / "old")
     bakery_run(limits=limits, till=0.054).save(tmp_path / "new")
     done = command_line("compare", "old", "new", folder=tmp_path)
-    assert done.returncode == 0
+    assert done.returncode == 1
     assert "52 ms" in done.stdout.splitlines()[0]
-    assert "objectives" in done.stderr

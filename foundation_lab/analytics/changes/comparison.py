@@ -2,22 +2,24 @@
 
 from __future__ import annotations
 
+import math
 from dataclasses import replace
 from itertools import chain
 from typing import TYPE_CHECKING, Any
 
 from foundation_lab.analytics.changes.changed_metrics import Overview
 from foundation_lab.analytics.changes.criteria import MEASURES, Criteria
-from foundation_lab.analytics.changes.objectives import Objectives
+from foundation_lab.analytics.changes.objectives import Flip, Objectives
 from foundation_lab.analytics.changes.populations import AFTER, NAMES, populations_of
 from foundation_lab.analytics.changes.result import Change, Changes
 from foundation_lab.analytics.changes.single_runs import TwoRuns
 from foundation_lab.analytics.changes.slices import changed_slices
 from foundation_lab.analytics.changes.steps import Side, Step
-from foundation_lab.analytics.changes.violations import changed_rule
+from foundation_lab.analytics.changes.violations import ChangedRule, changed_rules
 from foundation_lab.analytics.changes.wording import on_leaders
+from foundation_lab.analytics.objectives.table import UNITS
 from foundation_lab.analytics.subjects import other_work
-from foundation_lab.prose import Note, code, prefixed
+from foundation_lab.prose import Note, code, plain, prefixed, sentence
 from foundation_lab.recording.advisories import advisories_on
 from foundation_lab.recording.dataframes import lacks_outcomes
 from foundation_lab.recording.events import Events
@@ -101,11 +103,38 @@ def against(found: Changes, baseline: str) -> Changes:
 
 
 def with_verdicts(found: Changes, steps: Sequence[Step], objectives: Objectives | None) -> Changes:
-    """Add the objectives, and what the steps changed about rules and elected leaders."""
+    """Add the objectives, rules and elected leaders. A verdict that got worse is a finding."""
     leaders = (text for step in steps if step.is_complete for text in on_leaders(step))
+    rules, flips = changed_rules(steps), objectives.flips if objectives else []
+    violated = [_of_rule(rule) for rule in rules if rule.is_new]
+    missed = [_of_objective(flip) for flip in flips if flip.is_regression]
+    doubtful = [_of_objective(flip) for flip in flips if flip.is_undecided]
     return replace(
-        found, _objectives=objectives, _rule=changed_rule(steps), _on_leaders=tuple(leaders)
+        found,
+        findings=(*violated, *missed, *found.findings),
+        undecided=(*doubtful, *found.undecided),
+        _objectives=objectives,
+        _rules=rules,
+        _on_leaders=tuple(leaders),
     )
+
+
+def _of_rule(rule: ChangedRule) -> Change:
+    values = 0.0, rule.share
+    return Change.of_verdict(
+        "rule", plain(rule.rule), values, rule.setting, sentence(rule.headline)
+    )
+
+
+def _of_objective(flip: Flip) -> Change:
+    before, after = (
+        math.nan if own.worst is None else own.worst for own in (flip.before, flip.after)
+    )
+    name, setting = flip.after.target.name, flip.step.setting
+    change = Change.of_verdict("objective", name, (before, after), setting, flip.sentence)
+    if flip.after.runs > 1:
+        change = replace(change, seeds=flip.after.runs, agreeing=flip.after.runs_missed)
+    return replace(change, is_tolerated=not flip.is_regression, _unit=UNITS[flip.after.target.unit])
 
 
 def _of_runs(runs: TwoRuns, by: str | Sequence[str] | None, criteria: Criteria) -> Changes:

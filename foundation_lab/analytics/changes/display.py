@@ -21,8 +21,6 @@ from foundation_lab.prose import Note, Verbatim
 from foundation_lab.units.values import COUNT, NUMBER, PER_SECOND, Formatter
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
-
     from foundation_lab.analytics.changes.result import Changes
     from foundation_lab.documents.blocks import Block
 
@@ -62,7 +60,7 @@ def answer(result: Changes) -> list[Block]:
     metrics = result._card
     if result._objectives is not None:
         verdicts = result._objectives.card(result.headline)
-    elif result._rule is not None:
+    elif result._rules:
         verdicts = Card(result.headline)
     else:
         return metrics.blocks()
@@ -74,12 +72,7 @@ def answer(result: Changes) -> list[Block]:
 def report(result: Changes, *, with_overview: bool) -> list[Section]:
     """Return the answer without private values, the overview of the runs, and the chart."""
     result = for_pages(result)
-    is_trouble = bool(
-        result.regressions
-        or result.undecided
-        or (result._objectives and result._objectives.new_misses)
-        or (result._rule and result._rule.is_new)
-    )
+    is_trouble = bool(result.regressions or result.undecided)
     stated: set[str] = set()
     metrics = metrics_table(result)
     sheets = [replace(metrics, is_displayed=False), _findings_table(result)]
@@ -114,7 +107,7 @@ def metrics_frame(result: Changes) -> pl.DataFrame:
 def metrics_table(result: Changes) -> Table:
     """Return `Changes.frame` with its units."""
     frame = result.frame
-    units = _units_of_sides(frame, frame["metric"])
+    units = _units_of_sides(frame, list(map(_unit, frame["metric"])))
     return Table.of_frame(frame, units, write=_formatter(result), name="metrics")
 
 
@@ -136,14 +129,14 @@ def _for_reading(metrics: Table) -> Table:
 
 def _findings_table(result: Changes) -> Table:
     frame = result.table.with_columns(pl.col("same_as").list.join(" or "))
-    units = _OF_FINDINGS | _units_of_sides(frame, frame["measure"])
+    by_row = [one._unit if one._verdict else _unit(one.measure) for one in result.findings]
+    units = _OF_FINDINGS | _units_of_sides(frame, by_row)
     write = _formatter(result)
     return Table.of_frame(frame, units, write=write, name="changes", is_displayed=False)
 
 
-def _units_of_sides(frame: pl.DataFrame, measures: Iterable[str]) -> dict[str, list[str]]:
+def _units_of_sides(frame: pl.DataFrame, by_row: list[str]) -> dict[str, list[str]]:
     """Return the unit of each row, for the figures of both sides and for their bounds."""
-    by_row = list(map(_unit, measures))
     return {name: by_row for name in frame.columns if name.startswith(NAMES)}
 
 

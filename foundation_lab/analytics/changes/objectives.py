@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field, replace
 from functools import cached_property
+from math import comb
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 import polars as pl
@@ -13,7 +14,7 @@ from foundation_lab.analytics.explore.wording.phrases import with_variant
 from foundation_lab.analytics.judging.run_verdicts import checks_of
 from foundation_lab.analytics.objectives import display
 from foundation_lab.analytics.objectives.frame import frame_of
-from foundation_lab.analytics.objectives.table import Cell, ObjectiveTable, Setting
+from foundation_lab.analytics.objectives.table import Cell, Check, ObjectiveTable, Setting, Target
 from foundation_lab.prose import sentence
 from foundation_lab.recording.objectives.stored import objectives_in
 from foundation_lab.units.formatting import count_text, first_few
@@ -33,13 +34,38 @@ _VERDICTS: Final = ("missed", "no verdict", "met")
 
 _MOST_NAMED: Final = 2
 
+_BY_CHANCE: Final = 0.025
+"""The usual level for one side of a test: from 1 miss in 10 runs, it takes 7 to be worse."""
+
 
 class Flip(NamedTuple):
-    """An objective whose verdict changed."""
+    """An objective whose verdict changed. A baseline that lacks it has a cell without runs."""
 
     step: Step
     before: Cell
     after: Cell
+
+    @property
+    def is_regression(self) -> bool:
+        """Whether it is newly missed, however small the change behind that is.
+
+        More seeds find more misses by chance. So 1 miss in 30 runs is no regression from 0 in 3,
+        since 3 of those runs would hardly have shown it either.
+        """
+        if not self.before.runs:
+            return self.after.verdict == "missed"
+        return self.after.runs_missed * self.before.runs >= self.after.runs
+
+    @property
+    def is_undecided(self) -> bool:
+        """Whether it may be newly missed."""
+        was_missed = self.before.verdict == "missed"
+        return self.after.verdict != "met" and not (self.is_regression or was_missed)
+
+    @property
+    def sentence(self) -> str:
+        """The change in words."""
+        return sentence(with_variant(self.step.phrase, _on_flip(self)))
 
 
 @dataclass(frozen=True)
@@ -75,13 +101,13 @@ class Objectives:
     def flips(self) -> list[Flip]:
         """The changed verdicts, starting with the new misses that the most runs show."""
         rows = self.table.rows
-        found = [
-            Flip(step, before, cell)
+        pairs = (
+            Flip(step, _baseline_of(target, rows[step.before.place]), cell)
             for step in self.steps
             if step.is_complete  # a run that ended early may lack the outage
             for target, cell in rows[self.offset + step.after.place].items()
-            if (before := rows[step.before.place].get(target)) and before.verdict != cell.verdict
-        ]
+        )
+        found = [flip for flip in pairs if _has_flipped(flip.before, flip.after)]
 
         def rank(flip: Flip) -> tuple[int, int, int]:
             row = self.offset + flip.step.after.place
@@ -89,11 +115,6 @@ class Objectives:
             return _VERDICTS.index(flip.after.verdict), -flip.after.runs_missed, -met
 
         return sorted(found, key=rank)
-
-    @property
-    def new_misses(self) -> list[Flip]:
-        """The objectives that are missed only after the change."""
-        return [flip for flip in self.flips if flip.after.verdict == "missed"]
 
     def headline(self, harm: str = "") -> str:
         """Describe the `flips` of one setting. `harm` is what good news alone would hide."""
@@ -117,6 +138,32 @@ class Objectives:
         return replace(card, headline=headline, details=details)
 
 
+def _baseline_of(target: Target, row: Mapping[Target, Cell]) -> Cell:
+    """Return the baseline's verdict. If only its limits differ, the new ones are applied to it."""
+    if target in row:
+        return row[target]
+    for old, cell in row.items():
+        is_alike = (old.metric, old.start, old.until) == (target.metric, target.start, target.until)
+        if is_alike and len(cell.values) == cell.runs:
+            checks = [Check(target, target.margin(value) >= 0, value) for value in cell.values]
+            return Cell(target, checks, errors=0)
+    return Cell(target, [], errors=0)
+
+
+def _has_flipped(before: Cell, after: Cell) -> bool:
+    """Return whether a verdict changed, or clearly more runs miss it, by Fisher's exact test."""
+    if not before.runs:
+        return after.verdict == "missed"
+    if before.verdict != after.verdict:
+        return True
+    misses, runs = before.runs_missed + after.runs_missed, before.runs + after.runs
+    as_uneven = sum(
+        comb(after.runs, own) * comb(before.runs, misses - own)
+        for own in range(after.runs_missed, min(misses, after.runs) + 1)
+    )
+    return as_uneven / comb(runs, misses) < _BY_CHANCE
+
+
 def _on_flip(flip: Flip) -> str:
     before, after, target = flip.before, flip.after, flip.after.target
     subject = target.subject + target.scope
@@ -127,6 +174,8 @@ def _on_flip(flip: Flip) -> str:
     if after.runs > 1:
         count = after.runs_met if after.verdict == "met" else after.runs_missed
         verdict += f" in {count} of {after.runs} runs"
+        if before.verdict == after.verdict:
+            verdict += f", up from {before.runs_missed} of {before.runs}"
     if after.worst is None:
         return f"{subject} {verdict}"
     values = after.figure

@@ -47,7 +47,7 @@ def changes(result: Changes) -> Chart:
     """Return a panel for each finding; without findings, for latency and errors of all requests."""
     result = for_pages(result)
     if result._overview is None or not result.measures:
-        return _of_findings(result)
+        return _of_findings(result._of_metrics)
     chart = _of_simulations(result, result._overview)
     notes = (result._overview.scope, *chart.notes, *result.cautions)
     return replace(chart, finding=result.headline, notes=notes)

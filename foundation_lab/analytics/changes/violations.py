@@ -17,14 +17,18 @@ if TYPE_CHECKING:
 
 
 class ChangedRule(NamedTuple):
-    """A headline on a rule, which `is_new` in being violated or else now holds."""
+    """A sentence on a rule, which `is_new` in being violated or else now holds."""
 
     headline: str
     is_new: bool
+    rule: str
+    setting: str
+    share: float = 0.0
+    """The share of the later runs that violate it."""
 
 
-def changed_rule(steps: Iterable[Step]) -> ChangedRule | None:
-    """Return the first new violation, or else the first that is gone.
+def changed_rules(steps: Iterable[Step]) -> tuple[ChangedRule, ...]:
+    """Return the new violations, and then those that are gone.
 
     The side without the violation must be complete, or it may have ended before that could happen.
     """
@@ -34,13 +38,16 @@ def changed_rule(steps: Iterable[Step]) -> ChangedRule | None:
         for each in _changes(step)
         if (step.before if each.is_new else step.after).is_complete
     ]
-    if not found:
-        return None
-    first, *others = sorted(found, key=lambda each: not each.is_new)
+    return tuple(sorted(found, key=lambda each: not each.is_new))
+
+
+def headline_on(rules: Sequence[ChangedRule]) -> str:
+    """Describe the first of the `changed_rules`, and count the others."""
+    first, *others = rules
     further = (
         f"; {count_text(len(others), 'other verdict')} on a rule changed too" if others else ""
     )
-    return first._replace(headline=sentence(first.headline + further))
+    return sentence(first.headline + further)
 
 
 def kept_rules(run: Side, other: Side) -> tuple[str, ...]:
@@ -69,11 +76,13 @@ def _changes(step: Step) -> Iterator[ChangedRule]:
         if key not in before:
             runs = f" in {after[key]} of {count} runs" if count > 1 else ""
             text = f"{rule} is now violated{runs}"
-            yield ChangedRule(with_variant(step.phrase, text), is_new=True)
+            headline, share = with_variant(step.phrase, text), after[key] / count
+            yield ChangedRule(headline, is_new=True, rule=rule, setting=step.setting, share=share)
         elif key not in after and count:
             is_checked = _is_checked(subject, step.after)
             text = f"{rule} is no longer {'violated' if is_checked else 'checked'}"
-            yield ChangedRule(with_variant(step.phrase, text), is_new=False)
+            headline = with_variant(step.phrase, text)
+            yield ChangedRule(headline, is_new=False, rule=rule, setting=step.setting)
 
 
 def _violations(runs: Sequence[Sequence[Defect]]) -> Counter[tuple[str, int]]:

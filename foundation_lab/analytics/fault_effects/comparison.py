@@ -262,10 +262,8 @@ class Pair:
                 shortest = _SHORTEST * self.whole._usual_wait
                 counts, values = items.is_ok, np.log(np.maximum(items.elapsed, shortest))
             case "tail":
-                counts, values = (
-                    items.is_ok,
-                    items.elapsed > self.outlier_factor * self.whole._usual_p99,
-                )
+                limit = self.outlier_factor * self.whole._usual_p99
+                counts, values = items.is_ok, items.elapsed > limit
             case "unfinished":
                 values = items.is_lost
             case "rate":

@@ -80,7 +80,7 @@ def cards_of(
         footer, findings = [results._scope, *metrics.footer], list(filter(None, further))
         card = replace(metrics, headline=headline, footer=footer, findings=findings)
         return [replace(card, cautions=results.cautions)]
-    if table.contested and finding == _doubt(columns, list(map(code, _labels(results)))):
+    if table.contested and finding == _doubt(results, columns, list(map(code, _labels(results)))):
         finding = ""  # the verdicts are conclusive, and need no more seeds
     card = _card_of_objectives(results)
     finding = sentence(finding.removeprefix(skipped).lstrip("; "))
@@ -142,7 +142,7 @@ def _on_metrics(results: Results, columns: Sequence[Judged]) -> str:
     if column is None and _are_identical(results):
         return "all settings produced identical runs, so the varied values had no effect"
     if column is None:
-        doubt = _changed_verdict(results, columns) or _doubt(columns, labels)
+        doubt = _changed_verdict(results, columns) or _doubt(results, columns, labels)
         return doubt or _no_difference(results, columns, labels[0])
 
     def at(place: int) -> str:
@@ -263,12 +263,12 @@ def _no_difference(results: Results, columns: Sequence[Judged], baseline: str) -
     return f"no clear difference in {what}, but {display.contest_text(table, table.contested[0])}"
 
 
-def _doubt(columns: Sequence[Judged], labels: Sequence[str]) -> str:
+def _doubt(results: Results, columns: Sequence[Judged], labels: Sequence[str]) -> str:
     """Return a headline on the first large difference that more seeds would probably confirm."""
     for column in columns:
         for place, row in enumerate(column.rows):
             if needs_seeds(column, place) and is_large(
-                column.metric, row["difference"], column.estimates[0]
+                column.metric, row["difference"], column.estimates[0], results._thresholds
             ):
                 return (
                     f"inconclusive: with {labels[place]}, {_subject(column)} went from "
@@ -337,6 +337,7 @@ def _on_marks(results: Results, columns: Sequence[Judged]) -> list[str]:
 
 
 def _footer(results: Results, columns: Sequence[Judged], *, cli: bool) -> Iterator[str]:
+    yield from filter(None, [results._thresholds.scope])
     if len(results.runs) > MOST_SETTINGS:
         yield Note("", "`results.summary()` has all settings")
     if all(runs.are_all_the_same for runs in results.runs):

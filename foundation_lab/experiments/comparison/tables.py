@@ -21,10 +21,10 @@ from foundation_lab.experiments.cells import (
 )
 from foundation_lab.experiments.comparison.conclusion import BRACKETS, MOST_COLUMNS, cards_of
 from foundation_lab.experiments.comparison.verdicts import (
-    LARGE_DIFFERENCE,
+    LEAST_POINTS,
     findings,
+    has_mark,
     in_order,
-    is_marked,
 )
 from foundation_lab.experiments.forecasts.ranges import meaning
 from foundation_lab.experiments.forecasts.reliability import COLLAPSE_MEANS
@@ -44,7 +44,10 @@ if TYPE_CHECKING:
 ALL_METRICS: Final = "All metrics, with confidence intervals"
 
 _MARKED_BY_TEST: Final = "a * marks a significant difference from the first row (Holm-corrected)"
-_MARKED_BY_SIZE: Final = f"a * marks a value that differs from the first row by {LARGE_DIFFERENCE}"
+_MARKED_BY_SIZE: Final = (
+    "a * marks a value that differs from the first row by more than {:g} %, and for a share by "
+    f"more than {100 * LEAST_POINTS:g} percentage points"
+)
 
 
 def for_notebook(results: Results) -> list[Block]:
@@ -107,7 +110,9 @@ def _estimates(results: Results, metrics: Sequence[Metric], sheet: str) -> Table
     pairs = list(zip(of_rows, rows, strict=True))
     units = list(map(unit_of, of_rows))
     differences = [
-        Difference(metric, row, is_marked(metric, row, baseline=rows[at - at % settings]))
+        Difference(
+            metric, row, has_mark(metric, row, rows[at - at % settings], results._thresholds)
+        )
         for at, (metric, row) in enumerate(pairs)
     ]
 
@@ -158,7 +163,8 @@ def _legend(
     if is_tested(results):
         yield BRACKETS
     if any(each.is_marked for each in differences):
-        yield _MARKED_BY_TEST if is_tested(results) else _MARKED_BY_SIZE
+        by_size = _MARKED_BY_SIZE.format(100 * results._thresholds.harm)
+        yield _MARKED_BY_TEST if is_tested(results) else by_size
     if summary["met"].count():
         yield "the column 'all limits met' counts the runs that met all objectives and limits"
     if summary["missing"].sum():

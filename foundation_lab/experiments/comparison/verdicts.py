@@ -14,6 +14,7 @@ from foundation_lab.analytics.run_figures.metrics import (
     names_of_journeys,
 )
 from foundation_lab.analytics.run_figures.outcome import FINAL_WINDOWS
+from foundation_lab.analytics.streams.marking import USUAL, Thresholds, is_marked
 from foundation_lab.experiments.bounds import rows_in
 from foundation_lab.experiments.comparison.grid import grid_of
 from foundation_lab.recording.objectives.names import higher_is_better, split
@@ -35,14 +36,7 @@ FINAL_SUCCESS: Final = "final success"
 """The success rate at the end of a run, which shows whether a system has recovered."""
 
 LEAST_POINTS: Final = 0.05
-LEAST_CHANGE: Final = 0.2
-"""With one seed there is no test. Differences count above these sizes, absolute for shares and
-relative for other values; smaller ones are common between the seeds of one setting."""
-
-LARGE_DIFFERENCE: Final = (
-    f"more than {100 * LEAST_POINTS:g} percentage points (shares) or {100 * LEAST_CHANGE:g} %"
-    " (other values)"
-)
+"""With one seed there is no test, and the seeds of one setting often differ by this share."""
 
 NEEDS_SEEDS: Final = "needs more seeds"
 """The label of a difference that is not marked, although it `excludes_zero`."""
@@ -200,14 +194,14 @@ def judge(
     for metric in metrics if names or results.chosen else in_order(metrics, extended):
         summary = table if metric.name in in_table else whole
         rows = rows_in(summary.filter(metric=metric.name))
-        verdicts = [_verdict(metric, row, rows[0]) for row in rows]
+        verdicts = [_verdict(metric, row, rows[0], results._thresholds) for row in rows]
         if metric.is_latency:
             verdicts = _allowing_for_failures(verdicts, metric, results)
         judged.append(Judged(metric, rows, verdicts))
     return judged
 
 
-def is_marked(metric: Metric, row: Row, baseline: Row) -> bool:
+def has_mark(metric: Metric, row: Row, baseline: Row, thresholds: Thresholds = USUAL) -> bool:
     """Return whether a row of `Results.summary` gets a mark, in tables and on pages alike."""
     if row["difference"] is None or metric.is_negligible(row["difference"], baseline["estimate"]):
         return False
@@ -218,7 +212,7 @@ def is_marked(metric: Metric, row: Row, baseline: Row) -> bool:
     )
     if row["runs"] > 1 and not is_repeated:
         return bool(row["significant"])
-    return is_large(metric, row["difference"], baseline["estimate"])
+    return is_large(metric, row["difference"], baseline["estimate"], thresholds)
 
 
 def excludes_zero(row: Row) -> bool:
@@ -237,9 +231,14 @@ def needs_seeds(column: Judged, place: int) -> bool:
 def tentative_verdicts(column: Judged, results: Results) -> list[Verdict | None]:
     """Return the verdict that each difference that `needs_seeds` would get if it were confirmed."""
     metric, baseline = column.metric, column.rows[0]["estimate"]
+
+    def is_visible(row: Row) -> bool:
+        test = metric.test_of(baseline or 0.0, row["difference"], None, results._thresholds)
+        return bool(is_marked(test.metric, test.before, test.after, test.least))
+
     verdicts = [
         _rating(metric, row["difference"])
-        if needs_seeds(column, place) and not metric.is_negligible(row["difference"], baseline)
+        if needs_seeds(column, place) and is_visible(row)
         else None
         for place, row in enumerate(column.rows)
     ]
@@ -258,10 +257,13 @@ def rated_direction(metric: Metric) -> Direction | None:
     return "max" if is_maximised else "min"
 
 
-def is_large(metric: Metric, difference: float, baseline: float) -> bool:
-    """Return whether a difference between two single runs counts."""
-    least = LEAST_POINTS if metric.kind == "share" else LEAST_CHANGE * abs(baseline)
-    return bool(abs(difference) > least)
+def is_large(
+    metric: Metric, difference: float, baseline: float, thresholds: Thresholds = USUAL
+) -> bool:
+    """Return whether a difference between two single runs counts, as it would for `lab.impact`."""
+    name, before, after, *_ = metric.test_of(baseline, difference, None, thresholds)
+    is_clear = metric.kind != "share" or abs(difference) > LEAST_POINTS
+    return bool(is_marked(name, before, after, thresholds.harm, is_clear=is_clear))
 
 
 def in_order(metrics: Sequence[Metric], results: Results) -> list[Metric]:
@@ -289,7 +291,7 @@ def _sorted(metrics: Sequence[Metric], tables: dict[Metric, list[Row]]) -> list[
 def _change(metric: Metric, rows: list[Row]) -> float:
     """Return the largest clear change of a success rate or a latency, from 0 to 1."""
     baseline, *others = rows
-    marked = [row["estimate"] for row in others if is_marked(metric, row, baseline)]
+    marked = [row["estimate"] for row in others if has_mark(metric, row, baseline)]
     if not marked:
         return 0
     low, high = (float(extreme(baseline["estimate"], *marked)) for extreme in (min, max))
@@ -333,10 +335,14 @@ def final_success(outcome: Outcome) -> float | None:
     return 0.0 if any(each.standstill is not None for each in outcome.clients) else None
 
 
-def _verdict(metric: Metric, row: Row, baseline: Row) -> Verdict | None:
+def _verdict(metric: Metric, row: Row, baseline: Row, thresholds: Thresholds) -> Verdict | None:
     if row["difference"] is None:
         return None
-    return _rating(metric, row["difference"]) if is_marked(metric, row, baseline) else "same"
+    return (
+        _rating(metric, row["difference"])
+        if has_mark(metric, row, baseline, thresholds)
+        else "same"
+    )
 
 
 def _rating(metric: Metric, difference: float) -> Verdict:

@@ -17,11 +17,16 @@ def compared(**change):
     return lab.compare(bakery_run(limits=LIMITS), bakery_run(limits=LIMITS, **change))
 
 
-def test_a_new_miss_leads_but_is_no_regression():
+def test_a_new_miss_leads_and_is_a_regression():
     changes = compared(till=0.054, bake=0.1)
     assert flips(changes) == [("orders.p50", "missed"), ("journeys.orders.p50", "met")]
     assert "52 ms" in changes.headline
-    assert not changes.regressions
+    (miss,) = changes.regressions
+    assert (miss.measure, miss.before, miss.after) == (
+        "objective",
+        *map(pytest.approx, (0.05, 0.054)),
+    )
+    assert miss in changes.findings
     assert changes._report()[0].tone == "bad"
 
 
@@ -58,6 +63,55 @@ def test_a_lost_verdict_is_a_change():
     assert ("orders.p50", "no verdict") in flips(compared(errors=1))
 
 
+def test_a_lost_verdict_is_undecided_and_no_miss():
+    changes = compared(errors=1)
+    assert "objective" in {each.measure for each in changes.undecided}
+    assert not any("p50" in each.slice for each in changes.regressions)
+
+
+def test_no_threshold_excuses_a_new_miss():
+    runs = bakery_run(limits=LIMITS), bakery_run(limits=LIMITS, till=0.054)
+    changes = lab.compare(*runs, min_change="500%", measures="errors")
+    assert [each.measure for each in changes.regressions] == ["objective"]
+    assert not lab.compare(*reversed(runs)).regressions
+
+
+@pytest.mark.parametrize(("till", "is_new"), [(0.05, True), (0.053, False)])
+def test_a_tighter_limit_is_also_applied_to_the_baseline(till, is_new):
+    before = bakery_run(limits=(("orders.p50", "60ms"),), till=till)
+    after = bakery_run(limits=(("orders.p50", "52ms"),), till=0.054)
+    assert bool(lab.compare(before, after).regressions) is is_new
+
+
+def test_a_missed_objective_that_the_baseline_lacks_is_new():
+    before, after = bakery_run(), bakery_run(limits=LIMITS[1:], till=0.054)
+    assert [each.measure for each in lab.compare(before, after).regressions] == ["objective"]
+    assert not lab.compare(before, bakery_run(limits=LIMITS[1:])).findings
+
+
+def sweep_with_misses(misses, seeds):
+    def model(seed):
+        return {"wait": [1.0] * 20, "worst": 6 if seed < misses else 4}
+
+    return lab.sweep(model, seeds=range(seeds), at_most={"worst": 5}, workers=0, progress=False)
+
+
+@pytest.mark.parametrize(
+    ("before", "after", "regressions", "undecided"),
+    [
+        ((0, 10), (1, 10), 1, 0),
+        ((1, 10), (6, 10), 0, 0),
+        ((1, 10), (7, 10), 1, 0),
+        ((7, 10), (1, 10), 0, 0),
+        ((0, 3), (1, 12), 0, 1),
+        ((0, 3), (4, 12), 1, 0),
+    ],
+)
+def test_misses_in_sweeps_count_unless_chance_explains_them(before, after, regressions, undecided):
+    changes = lab.compare(sweep_with_misses(*before), sweep_with_misses(*after))
+    assert (len(changes.regressions), len(changes.undecided)) == (regressions, undecided)
+
+
 def test_sweeps_lead_with_the_setting_that_misses():
     results = bakery_sweep([{}, {"bake": 0.1}, {"till": 0.054}], overrides={"limits": LIMITS})
     changes = lab.compare(results)
@@ -86,6 +140,8 @@ def test_imported_requests_have_verdicts_too(tmp_path, seconds, changed):
         sides.append(lab.read(path).with_objectives(at_most={"p50": "105ms"}))
     changes = lab.compare(*sides)
     assert flips(changes) == changed
+    assert len(changes.regressions) == len(changed)
+    assert changes.plot().data
     page = changes.report(tmp_path / "changes.md").read_text("utf-8")
     for text in (repr(changes), changes._repr_html_(), page):
         assert text.index("≤") < text.index("60 requests")

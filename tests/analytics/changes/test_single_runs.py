@@ -11,6 +11,7 @@ import foundation_lab as fl
 from foundation_lab import lab
 from foundation_lab.agents import AgentRegistry, Coordinator, MajorityVote, Network
 from foundation_lab.analytics.changes import common_period, single_runs
+from foundation_lab.analytics.changes.criteria import Criteria
 from foundation_lab.analytics.changes.result import Change, Changes
 from foundation_lab.analytics.changes.verdict import verdict
 from foundation_lab.analytics.fault_effects.degradation import DEVIATIONS
@@ -133,9 +134,7 @@ def compared(monkeypatch):
         ledgers = iter([as_ledger(each, until) for each in (before, after)])
         monkeypatch.setattr(common_period, "ledger_of", lambda _run: next(ledgers))
         measures = ["errors", "latency", "traffic"]
-        runs = single_runs.TwoRuns(
-            *(idle(outage, until) for outage in outages), measures, confidence=0.95
-        )
+        runs = single_runs.TwoRuns(*(idle(outage, until) for outage in outages), Criteria(measures))
         found = runs.result(changes(), by_stream=True).findings
         return [each for each in found if each.measure == measure]
 

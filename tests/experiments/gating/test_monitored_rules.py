@@ -79,8 +79,10 @@ def test_a_changed_rule_leads_a_comparison(limit, tmp_path):
     sound = lab.run(hotel, until=6, overrides={"limit": limit})
     broken = lab.replay(sound, overrides={"overbooks": True})
     worse, better = lab.compare(sound, broken), lab.compare(broken, sound)
-    assert (worse._rule.is_new, better._rule.is_new) == (True, False)
-    assert lab.compare(broken, broken)._rule is lab.compare(sound, sound)._rule is None
+    assert worse.regressions[0].measure == "rule"
+    assert "rule" not in better.table["measure"]
+    assert ONE_GUEST.name in better.headline
+    assert not (lab.compare(broken, broken)._rules or lab.compare(sound, sound)._rules)
     assert ONE_GUEST.name in worse.headline
     assert str(worse).startswith(worse.headline)
     assert ONE_GUEST.name in worse.report(tmp_path / "page.md").read_text(encoding="utf-8")[:300]
@@ -151,7 +153,7 @@ def test_rules_with_one_name_are_counted_separately():
         lab.run(hotel, until=6, overrides={"rules": rules, "overbooks": each})
         for each in (False, True)
     )
-    assert lab.compare(one, both)._rule.is_new
+    assert lab.compare(one, both).regressions[0].measure == "rule"
 
 
 def test_an_interrupted_run_does_not_show_that_a_rule_now_holds():
@@ -159,4 +161,4 @@ def test_an_interrupted_run_does_not_show_that_a_rule_now_holds():
         lab.run(hotel, until=6, overrides={"overbooks": each}) for each in (True, False)
     )
     sound.facts = sound.facts._with_cautions(INTERRUPTED)
-    assert lab.compare(broken, sound)._rule is None
+    assert not lab.compare(broken, sound)._rules
