@@ -84,3 +84,11 @@ def test_a_newly_missed_objective_leads_and_fails_the_command(tmp_path):
     done = command_line("compare", "old", "new", folder=tmp_path)
     assert done.returncode == 1
     assert "52 ms" in done.stdout.splitlines()[0]
+
+
+@pytest.mark.parametrize(("least", "code"), [("0.05", 1), ("5", 2)])
+def test_min_change_decides_the_exit_code(tmp_path, least, code):
+    bakery_run().save(tmp_path / "old")
+    bakery_run(till=0.055).save(tmp_path / "new")
+    done = command_line("compare", "old", "new", "--min-change", least, folder=tmp_path)
+    assert done.returncode == code

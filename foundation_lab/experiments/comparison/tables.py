@@ -45,8 +45,8 @@ ALL_METRICS: Final = "All metrics, with confidence intervals"
 
 _MARKED_BY_TEST: Final = "a * marks a significant difference from the first row (Holm-corrected)"
 _MARKED_BY_SIZE: Final = (
-    "a * marks a value that differs from the first row by more than {:g} %, and for a share by "
-    f"more than {100 * LEAST_POINTS:g} percentage points"
+    "a * marks a value that differs from the first row by more than {:g} percentage points "
+    "(shares) or {:g} % (other values)"
 )
 
 
@@ -163,7 +163,7 @@ def _legend(
     if is_tested(results):
         yield BRACKETS
     if any(each.is_marked for each in differences):
-        by_size = _MARKED_BY_SIZE.format(100 * results._thresholds.harm)
+        by_size = _MARKED_BY_SIZE.format(100 * LEAST_POINTS, 100 * results._thresholds.harm)
         yield _MARKED_BY_TEST if is_tested(results) else by_size
     if summary["met"].count():
         yield "the column 'all limits met' counts the runs that met all objectives and limits"

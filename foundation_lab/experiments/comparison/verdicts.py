@@ -260,10 +260,12 @@ def rated_direction(metric: Metric) -> Direction | None:
 def is_large(
     metric: Metric, difference: float, baseline: float, thresholds: Thresholds = USUAL
 ) -> bool:
-    """Return whether a difference between two single runs counts, as it would for `lab.impact`."""
+    """Return whether a difference between two single runs counts."""
     name, before, after, *_ = metric.test_of(baseline, difference, None, thresholds)
-    is_clear = metric.kind != "share" or abs(difference) > LEAST_POINTS
-    return bool(is_marked(name, before, after, thresholds.harm, is_clear=is_clear))
+    if metric.kind != "share":
+        return bool(is_marked(name, before, after, thresholds.harm))
+    is_clear = abs(difference) > LEAST_POINTS
+    return bool(is_marked(name, before, after, thresholds.visible, is_clear=is_clear))
 
 
 def in_order(metrics: Sequence[Metric], results: Results) -> list[Metric]:

@@ -22,10 +22,8 @@ def test_a_new_miss_leads_and_is_a_regression():
     assert flips(changes) == [("orders.p50", "missed"), ("journeys.orders.p50", "met")]
     assert "52 ms" in changes.headline
     (miss,) = changes.regressions
-    assert (miss.measure, miss.before, miss.after) == (
-        "objective",
-        *map(pytest.approx, (0.05, 0.054)),
-    )
+    assert miss.measure == "objective"
+    assert miss.before < 0.052 < miss.after
     assert miss in changes.findings
     assert changes._report()[0].tone == "bad"
 

@@ -19,7 +19,7 @@ from tests.experiments.made_up import results_of, shifted, simulated
     ("name", "baseline", "values", "expected"),
     [
         ("success", 0.5, [0.56, 0.54, 0.46, 0.44], ["better", "same", "same", "worse"]),
-        ("goodput", 10, [12.1, 11.9, 8.1, 7.9], ["better", "same", "same", "worse"]),
+        ("goodput", 10, [12.1, 11.9, 8.4, 8.3], ["better", "same", "same", "worse"]),
         ("mean", 10, [12.1, 11.9, 7.9], ["worse", "same", "better"]),
         ("cost", -10, [-7.9, -11.9, -12.1, None], ["higher", "same", "lower", None]),
     ],

@@ -82,7 +82,7 @@ def test_a_changed_rule_leads_a_comparison(limit, tmp_path):
     assert worse.regressions[0].measure == "rule"
     assert "rule" not in better.table["measure"]
     assert ONE_GUEST.name in better.headline
-    assert not (lab.compare(broken, broken)._rules or lab.compare(sound, sound)._rules)
+    assert lab.compare(broken, broken)._rules == lab.compare(sound, sound)._rules == ()
     assert ONE_GUEST.name in worse.headline
     assert str(worse).startswith(worse.headline)
     assert ONE_GUEST.name in worse.report(tmp_path / "page.md").read_text(encoding="utf-8")[:300]
