@@ -97,11 +97,6 @@ def _for_type_error(error: TypeError) -> str | None:
         return _BY_CALLER.get(frame.f_globals.get("__name__", ""))
     if re.match(_CALLED_NUMBER, str(error)) and "now" in frame.f_code.co_names:
         return "If you called sim.now(), remove the parentheses: it is a property."
-    if "not supported between" in str(error) and hasattr(frame.f_locals.get("delay"), "sample"):
-        return (
-            "A delay must be a number of seconds. To draw one from a distribution, use "
-            "distribution.sample(sim.stream('delays'))."
-        )
     return None
 
 

@@ -15,6 +15,7 @@ from foundation_lab.simulation.kernel.events import GONE, Event, Initialize, Tim
 from foundation_lab.simulation.kernel.waiting import Call, FutureEnd
 from foundation_lab.telemetry.application.listeners import receiver
 from foundation_lab.telemetry.context import UNRECORDED
+from foundation_lab.units.quantities import as_seconds
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator
@@ -38,9 +39,9 @@ STARTING: Final = True
 class Process(Event, simpy.Process):
     """A SimPy process with a name, a telemetry context and the last event that caused it.
 
-    It may yield an event, or a number of seconds, which is cheaper and leaves no event after an
-    interrupt. A coroutine becomes a task, which an interrupt cancels; ``yield from
-    sim.call(coroutine)`` also waits until the cancelled task has ended.
+    It may yield an event, or a duration, which is cheaper and leaves no event after an interrupt:
+    a number of seconds, text such as ``"10ms"``, or a distribution. A coroutine becomes a task,
+    which an interrupt cancels; ``yield from sim.call(coroutine)`` also waits until it has ended.
 
     Args:
         env: The simulation.
@@ -290,7 +291,7 @@ class Process(Event, simpy.Process):
             self.env._active_proc = None
             raise error
 
-    def _wait_for(self, target: Any) -> Any:  # noqa: C901  (a branch for each kind of value)
+    def _wait_for(self, target: Any) -> Any:  # noqa: C901, PLR0911  (one for each kind of value)
         """Make the process wait for the value that it yielded.
 
         Returns:
@@ -323,13 +324,23 @@ class Process(Event, simpy.Process):
         elif (call := Call.of(target)) is not None:
             return self._wait_for(call.start(self.env))
         else:
-            self.env._active_proc = None
-            raise RuntimeError(
-                f'Invalid yield value "{target}": process {self.name!r} may yield only a '
-                "simulation event or a number of seconds. To call a service, use 'yield from'."
-            ).with_traceback(_traceback_of(self._generator))
+            return self._wait_for(self._delay_in(target))
         self._target = target
         return None
+
+    def _delay_in(self, target: object) -> float:
+        """Return the seconds that a yielded text, `timedelta` or distribution stands for."""
+        delay = as_seconds(self.env._drawn(target))
+        if delay is not None and not isinstance(delay, bool):
+            return delay
+        remedy = "To call a service, use 'yield from'."
+        if not hasattr(target, "throw") and not callable(target):
+            remedy = "Write a duration as 0.01, '10ms' or exponential('10ms')."
+        self.env._active_proc = None
+        raise RuntimeError(
+            f'Invalid yield value "{target}": process {self.name!r} may yield only a simulation '
+            f"event or a duration. {remedy}"
+        ).with_traceback(_traceback_of(self._generator))
 
 
 def outside_a_process(sim: object, purpose: str) -> RuntimeError:

@@ -44,7 +44,7 @@ def test_invalid_number_raises_at_the_yield(seconds: float) -> None:
     assert sim.now == 1
 
 
-@pytest.mark.parametrize("nothing", [None, "1", True, [1.0]])
+@pytest.mark.parametrize("nothing", [None, "soon", True, [1.0]])
 def test_yielding_neither_a_number_nor_an_event_ends_the_run(nothing: Any) -> None:
     sim = Simulation(SEED)
 
