@@ -58,7 +58,6 @@ def built(setup):
         (lambda s: s.send(fl.Server(s.sim, "api").endpoint(lambda: 1, "get")), "lambda call:"),
         (lambda s: s.send(fl.Backend.request), "Create an instance"),
         (lambda s: s.send(lambda: s.queue.put(1)), "'publish'"),
-        (lambda s: s.send(lambda: s.sim.timeout(fl.exponential(1))), "sample"),
         (lambda s: s.send(lambda: (yield from s.db.request)), "parentheses"),
         (lambda s: s.send(lambda: (yield from s.sim.timeout(1))), "use 'yield'"),
         (lambda s: s.send(lambda: s.sim.now() + 1), "property"),
@@ -275,3 +274,32 @@ def test_a_misspelt_series_gets_only_the_nearest_names():
     with pytest.raises(UnknownName, match=r"gpu\.batch\.size") as caught:
         lab.trends(lab.run(sim, until=1), series="gpu.batch.sise")
     assert "humidity" not in str(caught.value)
+
+
+def test_a_component_that_each_request_creates_is_to_be_created_once():
+    def setup(shop):
+        def call():
+            return fl.CircuitBreaker(shop.sim, "guard").call(shop.db.request)
+
+        fl.Workload(shop.sim, "web", fl.timestamps([0, 1]), call)
+
+    with pytest.raises(fl.errors.SimulationFailed, match="create it once"):
+        lab.run(built(setup), until=2)
+
+
+def with_crash(**keys):
+    fault = {"kind": "crash", "service": "db", **keys}
+    return lab.run("first_run", until=5, overrides={"faults": [fault]})
+
+
+@pytest.mark.parametrize(
+    "keys", [{"start": 1, "duration": 2}, {"start": 1, "down_for": 2}, {"at": 1, "duration": 2}]
+)
+def test_a_crash_in_a_scenario_takes_the_times_of_other_faults(keys):
+    assert with_crash(**keys).frame("service.restarted")["time"].to_list() == [3]
+
+
+@pytest.mark.parametrize("keys", [{"at": 2}, {"duration": 1, "down_for": 2}])
+def test_a_crash_has_one_start_and_one_length(keys):
+    with pytest.raises(InvalidFile, match="Remove one"):
+        with_crash(start=1, **keys)

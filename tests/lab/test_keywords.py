@@ -53,7 +53,8 @@ def test_warning_of_a_verb_names_the_line_of_its_caller():
 @pytest.mark.parametrize(
     ("call", "remedy"),
     [
-        (lambda: lab.sweep(abs, concurrency=[1]), "pass overrides={'concurrency': value}"),
+        (lambda: lab.sweep(abs, concurrency=[1]), "pass vary={'concurrency': values}"),
+        (lambda: lab.sweep(abs, concurrency=1), "pass overrides={'concurrency': value}"),
         (lambda: lab.run(abs, speed=5), "did you mean seed? To set a model parameter"),
         (lambda: lab.sensitivity(abs, {"x": (1, 2)}, rate=5), "overrides={'rate': value}"),
         (lambda: lab.gate(abs, at_most={"value": 1}, rate=5), "overrides={'rate': value}"),

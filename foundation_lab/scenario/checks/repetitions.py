@@ -163,8 +163,8 @@ def _seconds_down(scenario: Scenario, call: Sequence[str], graph: CallGraph, pau
         targets = {fault.service, *(fault.services or ()), *scenario.nodes.get(fault.node, ())}
         if names & targets:
             when = occurrences(fault.time(), scenario.horizon)
-            length = when.duration if fault.tag() == "outage" else fault.down_for
-            if length is None:  # for ever, unless a supervisor restarts the service
-                length = 0.0 if is_supervised else math.inf
+            length = getattr(fault, "down_for", None) or when.duration
+            if fault.tag() == "crash" and length == math.inf and is_supervised:
+                length = 0.0  # the supervisor restarts the service
             seconds += when.number * min(length, max(scenario.horizon - when.first, 0))
     return min(seconds, scenario.horizon)

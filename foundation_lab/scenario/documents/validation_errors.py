@@ -147,6 +147,7 @@ _SYNONYMS = {
     "horizon": {"duration", "until", "run_time"},
     "concurrency": {"workers", "capacity", "threads"},
     "max_attempts": {"retries", "max_retries"},
+    "at": {"start"},
     "until": {"end"},
     "duration": {"end", "until"},
     "service": {"target"},

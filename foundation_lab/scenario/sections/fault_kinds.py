@@ -7,6 +7,7 @@ from foundation_lab import faults
 from foundation_lab.scenario.schema.deferred import by_kind
 from foundation_lab.scenario.sections.faults import (
     ClockSkewSpec,
+    CrashSpec,
     FaultSection,
     InstantSection,
     LastingSection,
@@ -44,7 +45,7 @@ LASTING = (
 
 SECTIONS: list[type[FaultSection]] = [
     *(_section_of(fault, LastingSection) for fault in LASTING),
-    _section_of(faults.Crash, InstantSection),
+    CrashSpec,
     RollingDeploySpec,
     _section_of(faults.CacheFlush, InstantSection),
     QueueRedriveSpec,

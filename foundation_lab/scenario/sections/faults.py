@@ -250,6 +250,27 @@ def _refuse_two_schedules(**short: Any) -> None:
 # -- Faults with keys of their own -----------------------------------------------------------------
 
 
+class CrashSpec(OnServices, LastingSection, of=faults.Crash):
+    """Kills a service, and restarts it after `duration` or `down_for` seconds."""
+
+    at: Seconds | None = None
+    """Time of the crash in seconds. Alternatively, set `start` or `when`."""
+
+    def contradictions(self) -> Iterator[tuple[DataPath, str]]:
+        """Yield a message for each contradiction between keys, with its path in the fault."""
+        for first, second in ("at", "start"), ("down_for", "duration"):
+            if None not in (getattr(self, first), getattr(self, second)):
+                yield (second,), f"{first!r} and {second!r} set the same time. Remove one of them."
+
+    def time(self) -> faults.When:
+        """Return the schedule of the fault."""
+        if self.at is None:
+            return super().time()
+        if self.when is not None:
+            _refuse_two_schedules(at=self.at)
+        return faults.Once(at=self.at, duration=inf if self.duration is None else self.duration)
+
+
 class RollingDeploySpec(OnServices, InstantSection, of=faults.RollingDeploy):
     """Restarts services in sequence, or replaces the replicas of a replica set."""
 
