@@ -301,5 +301,5 @@ def test_a_crash_in_a_scenario_takes_the_times_of_other_faults(keys):
 
 @pytest.mark.parametrize("keys", [{"at": 2}, {"duration": 1, "down_for": 2}])
 def test_a_crash_has_one_start_and_one_length(keys):
-    with pytest.raises(InvalidFile, match="Remove one"):
+    with pytest.raises(InvalidFile, match="only one"):
         with_crash(start=1, **keys)

@@ -260,7 +260,7 @@ class CrashSpec(OnServices, LastingSection, of=faults.Crash):
         """Yield a message for each contradiction between keys, with its path in the fault."""
         for first, second in ("at", "start"), ("down_for", "duration"):
             if None not in (getattr(self, first), getattr(self, second)):
-                yield (second,), f"{first!r} and {second!r} set the same time. Remove one of them."
+                yield (second,), f"{first!r} and {second!r} conflict. Set only one of them."
 
     def time(self) -> faults.When:
         """Return the schedule of the fault."""

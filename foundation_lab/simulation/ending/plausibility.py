@@ -146,7 +146,8 @@ class Plausibility:
         if is_in_work and self._sim.telemetry._handling == NO_CAUSE:
             place = place_of_users_code(reversed(stack))
             self._sim._ending.note_skipped_work(
-                f"time.sleep{place} took no virtual time. Use 'yield sim.timeout(seconds)' instead."
+                f"The call time.sleep(){place} took no virtual time. Use 'yield "
+                "sim.timeout(seconds)' instead."
             )
         else:
             name = getattr(self._env._active_proc, "name", None)

@@ -376,8 +376,8 @@ WRONG = [
         "",
         "The fault has no start time. Set 'start' (and optionally 'duration'), or 'when'.",
     ),
-    ("kind: crash, service: db", "", "The fault has no start time. Set 'at' or 'when'."),
-    ("kind: crash, service: db, start: 1", "start", "Unknown key 'start'"),
+    ("kind: cache_flush, service: db", "", "The fault has no start time. Set 'at' or 'when'."),
+    ("kind: cache_flush, service: db, start: 1", "start", "Did you mean 'at'?"),
     (
         "kind: outage, service: db, start: 1, when: {kind: once, at: 1}",
         "",
