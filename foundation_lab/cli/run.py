@@ -51,6 +51,7 @@ if TYPE_CHECKING:
     from foundation_lab.experiments.models.function import FunctionSource
     from foundation_lab.experiments.models.source import Runnable
     from foundation_lab.output.reservation import Output
+    from foundation_lab.recording.aggregates.aggregates import Aggregates
     from foundation_lab.recording.recording import Recording
     from foundation_lab.recording.schema import Facts
     from foundation_lab.reporting.findings.evidence import Evidence
@@ -389,7 +390,6 @@ def _conclude(
     recording: Recording, saved: Saved, saving: _Saving, failure: SimulationFailed | None
 ) -> None:
     """Write the report of a saved recording, print its summary, and end the command."""
-    from foundation_lab.analytics.objectives.verdicts import objectives
     from foundation_lab.output.progress import Progress
     from foundation_lab.reporting.findings.evidence import Evidence
 
@@ -405,8 +405,7 @@ def _conclude(
         _print_json(recording, blocks, saved.path, page)
     elif not saving.quiet:
         _print_summary(recording, blocks, saved.path, page)
-    met = all(verdict.met for verdict in objectives(recording))
-    _end(failure, recording.facts.status, "the recording contains", saved, met=met)
+    _end(failure, recording, "the recording contains", saved)
 
 
 @contextmanager
@@ -474,7 +473,6 @@ def _report_sent(facts: Facts, *, quiet: bool) -> None:
 
 def _aggregate(make_run: Callable[..., Any], name: str, saving: _Saving) -> None:
     """Make a run without keeping events; save its aggregates and print a summary."""
-    from foundation_lab.analytics.run_tables.aggregates import verdicts_of
     from foundation_lab.output.ownership import AGGREGATES
     from foundation_lab.output.reservation import reserved
     from foundation_lab.recording.aggregates.aggregates import Aggregates
@@ -502,14 +500,14 @@ def _aggregate(make_run: Callable[..., Any], name: str, saving: _Saving) -> None
         print_table(render_aggregates(aggregates, notes))
         if saved.path is not None:
             show(f"aggregates  {saved.path}")
-    met = all(verdict.met for verdict in verdicts_of(aggregates))
-    _end(failure, aggregates.facts.status, "the aggregates cover", saved, met=met)
+    _end(failure, aggregates, "the aggregates cover", saved)
 
 
 def _end(
-    failure: SimulationFailed | None, status: str, subject: str, saved: Saved, *, met: bool
+    failure: SimulationFailed | None, run: Recording | Aggregates, subject: str, saved: Saved
 ) -> None:
     """End the command with the exit code for a failure, an interrupt or a missed objective."""
+    from foundation_lab.analytics.judging.single_run import verdict_on
     from foundation_lab.output.scratch import DiskFull
 
     if saved.disk_error is not None:
@@ -518,13 +516,13 @@ def _end(
         refuse(str(failure))
     if failure is not None:
         raise failure
-    if status == "interrupted":
+    if run.facts.status == "interrupted":
         if saved.path is not None:
             say(f"interrupted: {subject} the events so far")
         raise typer.Exit(INTERRUPTED)
     if saved.disk_error is not None:
         raise typer.Exit(UNUSABLE)
-    if not met:
+    if verdict_on(run).fails:
         raise typer.Exit(MISSED)
 
 

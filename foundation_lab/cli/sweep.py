@@ -220,7 +220,8 @@ def find(
     """Find the first parameter value that meets your limits.
 
     Use it for capacity planning, for example to find the smallest pool that meets a latency target.
-    Set at least one limit with --at-most or --at-least. Exits with code 1 if no value is found.
+    The model's objectives apply, as do --at-most and --at-least. Exits with code 1 if no value is
+    found.
     """
     ((key, text),) = _pairs("Argument", [values]).items()
     if not (at_most or at_least):

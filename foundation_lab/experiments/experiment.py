@@ -17,7 +17,7 @@ from typing import Any, Final, NamedTuple, Self, cast
 import numpy as np
 
 from foundation_lab._interface.interrupts import heeding_interrupts
-from foundation_lab.analytics.run_figures.journeys import Wanted, wanted_for
+from foundation_lab.analytics.run_figures.journeys import Wanted, is_plain, wanted_for
 from foundation_lab.analytics.run_figures.metrics import (
     MET,
     Limit,
@@ -464,6 +464,10 @@ class Experiment:
 
     def _check_metrics(self, outcome: Outcome) -> None:
         """Report a misspelled metric with the first complete run, and not after the last."""
+        has_several_spans = len(outcome.declared) > 1  # a rare one may make a name ambiguous later
+        if has_several_spans:
+            for name in filter(is_plain, self._named_metrics):
+                metric_named(name, [outcome])
         if self._has_checked_metrics or outcome.error:
             return
         self._has_checked_metrics = True

@@ -16,8 +16,13 @@ import polars as pl
 from foundation_lab._interface.suggestions import explains_keywords, refuse_unknown_keywords
 from foundation_lab.analytics.arguments import require_confidence
 from foundation_lab.analytics.changes.changed_metrics import TESTED_COLUMNS, marked_cells
-from foundation_lab.analytics.judging.each_client import ClientLimit
-from foundation_lab.analytics.judging.lost_work import Gap, lost_work
+from foundation_lab.analytics.judging.judge import (
+    JudgedRun,
+    JudgedSetting,
+    Limited,
+    judge_runs,
+    with_metrics,
+)
 from foundation_lab.analytics.objectives import frame as objective_frame
 from foundation_lab.analytics.run_figures.journeys import OPTION, wanted_for
 from foundation_lab.analytics.run_figures.metrics import (
@@ -334,7 +339,7 @@ class Results(Result):
         on_losses = [
             printable_note(prefixed(f"{code(label)}: ", gap) if self.runs[1:] else gap)
             for label, runs in zip(self.labels, self.runs, strict=True)
-            for gap in self._losses.get(runs, ())
+            for gap in self._judged[runs].deciding_losses
         ][:_MOST_LOSSES]
         return [*on_end, *on_losses, *self._cautions_on_runs, *map(printable_note, on_intervals)]
 
@@ -515,12 +520,15 @@ class Results(Result):
             [{'tills': 3}]
 
         Notes:
-            A setting is excluded if any of its runs stalled or had a defect, or failed or gave no
-            value with a seed that worked for another setting. For latencies and waits, it is also
-            excluded if its success rate is below 90% and significantly below another setting's. A
-            limit on the success rate or error rate replaces that rule. A setting that misses the
-            sweep's own objectives is still ranked, with a caution. Ranking by a resource's
-            ``slot_seconds`` excludes it, and so finds the cheapest setting that meets them.
+            A setting is excluded if a run misses the model's objectives or the sweep's limits, or
+            if it loses work that would fail a `lab.gate`. If all settings miss them, they are still
+            ranked, unless you pass a limit or rank by a resource's ``slot_seconds``, which finds
+            the cheapest setting that meets them.
+
+            It is also excluded if any of its runs stalled or had a defect, or failed or gave no
+            value with a seed that worked for another setting. So it is for latencies and waits, if
+            its success rate is below 90% and significantly below another setting's. A limit on the
+            success rate or error rate replaces that rule.
 
             Two further rules apply to percentiles, whose paired intervals suffer from bursts. A
             setting is also ruled out if its own interval does not overlap a better setting's. If
@@ -959,46 +967,29 @@ class Results(Result):
         return bool(self.limits) or any(isinstance(each, bool) for each in verdicts)
 
     @cached_property
-    def _limited(self) -> list[tuple[Limit, Metric]]:
-        return [(limit, metric_named(limit.metric, self._outcomes)) for limit in self.limits]
+    def _limited(self) -> list[Limited]:
+        return with_metrics(self.limits, self._outcomes)
+
+    @cached_property
+    def _judged(self) -> dict[Runs, JudgedSetting]:
+        return {runs: judge_runs(runs.finished, self._limited) for runs in self.runs}
 
     def _metric(self, name: str) -> Metric:
         limited = [limit.metric for limit in self.limits]
-        if name == MET and (limited or self._losses) and MET not in limited:
+        if name == MET and self._has_objectives and MET not in limited:
             return Metric(MET, "flag", MET, derived=self._met)
         return metric_named(name, self._outcomes)
 
     def _met(self, outcome: Outcome) -> bool:
-        """Return whether a run met its objectives and all limits, also those on lost work."""
-        implied = self._implied.get(outcome.digest, ())
-        return self._met_as_written(outcome) and all(
-            limit.judge(metric, outcome).met for limit, metric in implied
-        )
-
-    def _met_as_written(self, outcome: Outcome) -> bool:
-        if outcome.error or not outcome.figures.get(MET, True):
-            return False
-        return all(limit.judge(metric, outcome).met for limit, metric in self._limited)
+        """Return whether a run passes. A function may also return a `met` of its own."""
+        run = self._judged_by_id.get(id(outcome))
+        if run is None or run.outcome is not outcome:  # it is at an end of a forecast's range
+            (run,) = judge_runs([outcome], self._limited).runs
+        return run.passes and bool(outcome.figures.get(MET, True))
 
     @cached_property
-    def _losses(self) -> dict[Runs, list[Gap]]:
-        """The lost work of each setting in which some run would otherwise pass."""
-        passing = (runs for runs in self.runs if any(map(self._met_as_written, runs.finished)))
-        return {
-            runs: gaps
-            for runs in passing
-            if self._has_objectives and (gaps := lost_work(runs.finished, self.limits))
-        }
-
-    @cached_property
-    def _implied(self) -> dict[str | None, list[tuple[Limit, Metric]]]:
-        """The limits to which the `_losses` are held, by the digest of each of their runs."""
-        found: dict[str | None, list[tuple[Limit, Metric]]] = {}
-        for runs, gaps in self._losses.items():
-            limits: list[Limit] = [ClientLimit(*gap.limit) for gap in gaps]
-            limited = [(limit, metric_named(limit.metric, runs.finished)) for limit in limits]
-            found |= {run.digest: limited for run in runs.complete.values()}
-        return found
+    def _judged_by_id(self) -> dict[int, JudgedRun]:
+        return {id(run.outcome): run for setting in self._judged.values() for run in setting.runs}
 
     def _summary(
         self, metrics: Sequence[Metric], baseline: int | Setting, confidence: float

@@ -11,7 +11,7 @@ proportional to its number of runs, which keeps the total over all tests of a va
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 from statistics import NormalDist
@@ -21,14 +21,18 @@ import polars as pl
 
 from foundation_lab._interface.suggestions import explains_options
 from foundation_lab.analytics.arguments import require_confidence
-from foundation_lab.analytics.judging.lost_work import lost_work, uncovered_losses
+from foundation_lab.analytics.judging.judge import (
+    Condition,
+    JudgedSetting,
+    judge_runs,
+    with_metrics,
+)
 from foundation_lab.analytics.objectives.indicators.waiters import too_few_granted
 from foundation_lab.analytics.run_figures.metrics import (
     Limit,
     Limits,
     Metric,
     note_on_limits,
-    why_no_limit_is_met,
 )
 from foundation_lab.analytics.run_figures.outcome import Outcome
 from foundation_lab.documents.card import Card
@@ -38,7 +42,6 @@ from foundation_lab.documents.table import Column
 from foundation_lab.experiments.bounds import figure_in, rows_in
 from foundation_lab.experiments.cautions import cautions_of
 from foundation_lab.experiments.cautions.failed_runs import bad_news
-from foundation_lab.experiments.cautions.objective_terms import on_missed_objectives
 from foundation_lab.experiments.cells import (
     IN_UNIT_OF_METRIC,
     Range,
@@ -107,6 +110,11 @@ FAILED: Final = "failed"
 VERDICTS: Final = (MET, TOO_CLOSE, MISSED, NO_VALUE, FAILED)
 """From the best to the worst. A value has the worst verdict of its limits."""
 
+_NOTHING_TO_MEET: Final = (
+    "find() needs a limit, because the model has no objectives. Pass one such as "
+    "at_most={'p99': '200ms'} (--at-most p99=200ms on the command line)."
+)
+
 _REJECTED: Final = frozenset({MISSED, NO_VALUE, FAILED})
 _STEPS: Final = {
     "metric": pl.String,
@@ -124,11 +132,11 @@ class Found(Result):
         name: The scenario path or function argument that was varied.
         value: The first value that meets the limits, or ``None`` if there is none.
         too_close: Earlier values that might also meet the limits, but need more runs to tell.
-        steps: One row per tested value and limit, with `value`, `metric`, `limit`, `estimate`,
-            `low`, `high`, `runs`, `met` (the runs within the limit) and `verdict`. The verdict is
-            ``met``, ``missed``, ``too close``, ``no value`` (a run returned ``None`` or NaN),
-            ``failed`` (a run failed) or ``undecided`` (the search moved on). The intervals are
-            adjusted for repeated testing.
+        steps: One row per tested value and limit or objective, with `value`, `metric`, `limit`,
+            `estimate`, `low`, `high`, `runs`, `met` (the runs within the limit) and `verdict`. The
+            verdict is ``met``, ``missed``, ``too close``, ``no value`` (a run returned ``None`` or
+            NaN), ``failed`` (a run failed) or ``undecided`` (the search moved on). The intervals
+            are adjusted for repeated testing.
         results: The `Results` of all runs.
         range: For a learned model, the first value that meets the limits at each end of the
             forecast range, faster end first. An entry is ``None`` if no value does.
@@ -144,6 +152,8 @@ class Found(Result):
     _judged: Runs | None = None
     _skipped_first: str = ""
     _remedy: str = ""
+    _conditions: Sequence[Condition] = ()
+    _metrics: Sequence[Metric] = ()
 
     _title = "Search"
 
@@ -158,9 +168,8 @@ class Found(Result):
     @property
     def headline(self) -> str:
         """A one-sentence summary of the result, which also mentions any failed runs."""
-        limits = " and ".join(
-            limit.text(*self.results.metrics(limit.metric)) for limit in self.results.limits
-        )
+        limits = " and ".join(each.limit.text(each.metric) for each in self._conditions)
+        limits = limits or "its objectives"  # only a complete run shows them
         if self:
             answer = f"{code(f'{self.name}={self._text(self.value)}')} is the first value"
         else:
@@ -227,7 +236,7 @@ class Found(Result):
 
     def _table(self) -> Table:
         rows = rows_in(self.steps)
-        metrics = [self.results._metric(row["metric"]) for row in rows]
+        metrics = self._metrics
         units, values = list(map(unit_of, metrics)), self.steps["value"]
         ranges = list(map(self._forecast_range, values, metrics)) if self.results.trusts else []
         columns = [
@@ -262,8 +271,7 @@ class Found(Result):
             runs = self._judged.finished
             setting = {f"{self.name}={as_text(self._judged.setting[self.name])}": runs}
             cautions += cautions_of(setting) if trust is None else bad_news(setting)
-            cautions += on_missed_objectives(runs)
-            cautions += uncovered_losses(runs, self.results.limits)
+            cautions += self.results._judged[self._judged].uncovered
         if trust is not None:
             cautions += caution_lines([trust], [self._subject])
         return list(map(printable_note, cautions))
@@ -279,19 +287,18 @@ class Found(Result):
     @property
     def _has_overload(self) -> bool:
         outcomes = self.results._outcomes
-        limited = [limit.metric for limit in self.results.limits]
+        limited = [each.limit.metric for each in self._conditions]
         return any(too_few_granted(name, each.all_figures) for each in outcomes for name in limited)
 
     @property
     def _objection(self) -> str | None:
         """Why a value was rejected although its estimate is within a limit, if one was."""
-        for limit, metric in self.results._limited:
-            for label, runs in self.results._by_label.items():
-                reasons = (why_no_limit_is_met(metric, run, limit) for run in runs if not run.error)
-                gaps = lost_work(runs, self.results.limits)
-                losses = (gap.statement for gap in gaps if not gap.may_be_chance)
-                reason = next(filter(None, [*reasons, *losses]), None)
-                if reason and limit.allows(figure_in(metric.estimate(runs))):
+        for label, runs in zip(self.results.labels, self.results.runs, strict=True):
+            judged = self.results._judged[runs]
+            loss = next((gap.statement for gap in judged.losses if not gap.may_be_chance), None)
+            for limit, metric, _, objection in judged.conditions:
+                reason = objection or loss
+                if reason and limit.allows(figure_in(metric.estimate(runs.finished))):
                     return f"{code(label)} counts as a miss, because {reason}"
         return None
 
@@ -330,12 +337,12 @@ def find(
     confidence: float = 0.95,
     **options: Any,
 ) -> Found:
-    """Find the first value of a parameter that keeps metrics within their limits.
+    """Find the first value of a parameter that meets the model's objectives and your limits.
 
     Use it for capacity planning. The search assumes that `values` is ordered from worst to best, so
     list pool sizes in ascending order to find the smallest sufficient pool, or arrival rates in
-    descending order to find the highest sustainable load. Limits apply to the estimates in
-    `Results.summary`, not to individual runs.
+    descending order to find the highest sustainable load. Objectives and limits apply to the
+    estimates in `Results.summary`, not to individual runs.
 
     Args:
         model: A scenario or model function, as for `sweep`.
@@ -355,7 +362,8 @@ def find(
         a caution says about how many runs would resolve them.
 
     Raises:
-        ValueError: If no limit is set, or an argument is out of range. See also `sweep`.
+        ValueError: If there is neither a limit nor an objective, or an argument is out of range.
+            See also `sweep`.
 
     Examples:
         >>> from foundation_lab import lab
@@ -372,8 +380,9 @@ def find(
     """
     experiment = Experiment(model, **options)
     experiment.set_limits(_by_metric(metric, at_most), _by_metric(metric, at_least))
-    if not experiment.limits:
-        raise ValueError("find() needs a limit. Pass one such as at_most={'p99': '200ms'}.")
+    scenario = experiment.source.declared_for({})
+    if scenario and not (experiment.limits or experiment.source.objectives or scenario.objectives):
+        raise ValueError(_NOTHING_TO_MEET)
     search = _Search(
         experiment,
         name,
@@ -478,6 +487,8 @@ class _Search:
             self._runs.get(judged),
             "" if 0 in self._checks else f"{self.name}={as_text(self._shown(0))}",
             next((self._remedy(at) for at in reversed(close) if at in self._checks), ""),
+            self._judge(self._runs_of(max(judged, 0)).finished).conditions,
+            [check.metric for at in sorted(self._checks) for check in self._checks[at]],
         )
 
     def _remedy(self, at: int) -> str:
@@ -566,7 +577,10 @@ class _Search:
         if seeds:
             self._runs_left -= len(seeds)
             self.experiment.run({runs: seeds})
-            self._checks[at] = [self._check(runs, limit) for limit in self.experiment.limits]
+            judged = self._judge(runs.finished)
+            if runs.complete and not judged.conditions:  # only a run shows a function's objectives
+                raise ValueError(_NOTHING_TO_MEET)
+            self._checks[at] = [self._check(judged, each) for each in judged.conditions]
 
     def _first_at_end(self, end: int, low: int, high: int) -> int:
         """Return the first position from `low` whose estimates hold at an end; at most `high`."""
@@ -574,8 +588,8 @@ class _Search:
             middle = (low + high) // 2
             runs = self._runs_of(middle)
             self.experiment.run({runs: next_seeds(runs, FIRST_RUNS)})
-            outcomes = at_end(runs.finished, end)
-            if all(self._holds(limit, outcomes) for limit in self.experiment.limits):
+            judged = self._judge(at_end(runs.finished, end))
+            if all(_holds(judged, each) for each in judged.conditions):
                 high = middle
             else:
                 low = middle + 1
@@ -589,40 +603,26 @@ class _Search:
 
     # -- Judging values ------------------------------------------------------------------------
 
-    def _check(self, runs: Runs, limit: Limit) -> _Check:
-        outcomes = runs.finished
-        (metric,) = self.experiment.so_far().metrics(limit.metric)
-        error = error_of_look(len(outcomes), self.max_runs, self.confidence)
-        interval = metric.estimate(outcomes, confidence=1 - 2 * error)
-        met = sum(limit.judge(metric, each).met for each in outcomes)
-        verdicts = self._on_runs(limit, metric, outcomes), _verdict_on_interval(limit, interval)
-        verdict = max(verdicts, key=VERDICTS.index)
-        return _Check(limit, metric, interval, len(outcomes), met, verdict)
+    def _judge(self, outcomes: list[Outcome]) -> JudgedSetting:
+        every = self.experiment.so_far()._outcomes
+        return judge_runs(outcomes, with_metrics(self.experiment.limits, every))
 
-    def _holds(self, limit: Limit, outcomes: list[Outcome]) -> bool:
-        (metric,) = self.experiment.so_far().metrics(limit.metric)
-        is_complete = self._on_runs(limit, metric, outcomes) == MET
-        return is_complete and limit.allows(figure_in(metric.estimate(outcomes)))
-
-    def _on_runs(self, limit: Limit, metric: Metric, outcomes: list[Outcome]) -> str:
-        """Return the best verdict possible, given the runs or work that an estimate leaves out."""
-        if any(each.error for each in outcomes):
-            return FAILED
-        if any(why_no_limit_is_met(metric, each, limit) for each in outcomes):
-            return MISSED
-        losses = [] if metric.stream is None else lost_work(outcomes, self.experiment.limits)
-        if not all(gap.may_be_chance for gap in losses):
-            return MISSED
-        if metric.missing(outcomes):
-            return NO_VALUE
-        return TOO_CLOSE if losses else MET
+    def _check(self, judged: JudgedSetting, condition: Condition) -> _Check:
+        limit, metric, met, _ = condition
+        runs = len(judged.outcomes)
+        error = error_of_look(runs, self.max_runs, self.confidence)
+        interval = metric.estimate(judged.outcomes, confidence=1 - 2 * error)
+        verdicts = _verdict_on_runs(judged, condition), _verdict_on_interval(limit, interval)
+        return _Check(limit, metric, interval, runs, met, max(verdicts, key=VERDICTS.index))
 
     def _count(self, at: int) -> int:
-        return self._checks[at][0].runs if at in self._checks else 0
+        return self._checks[at][0].runs if self._checks.get(at) else 0
 
     def _verdict(self, at: int) -> str:
-        verdicts = [check.verdict for check in self._checks.get(at, ())]
-        return max(verdicts, key=VERDICTS.index, default=TOO_CLOSE)
+        if at not in self._checks:
+            return TOO_CLOSE
+        # If all its runs failed, a value has no objectives to check.
+        return max((each.verdict for each in self._checks[at]), key=VERDICTS.index, default=FAILED)
 
     def _undecided(self) -> range:
         """Return the positions after the last miss and before the best answer so far."""
@@ -636,6 +636,22 @@ class _Search:
 
     def _has_answer(self) -> bool:
         return self._undecided().stop < len(self.values)
+
+
+def _holds(judged: JudgedSetting, condition: Condition) -> bool:
+    estimate = figure_in(condition.metric.estimate(judged.outcomes))
+    return _verdict_on_runs(judged, condition) == MET and condition.limit.allows(estimate)
+
+
+def _verdict_on_runs(judged: JudgedSetting, condition: Condition) -> str:
+    """Return the best verdict possible, given the runs or work that an estimate leaves out."""
+    if any(each.error for each in judged.outcomes):
+        return FAILED
+    if condition.objection or not all(gap.may_be_chance for gap in judged.losses):
+        return MISSED
+    if condition.metric.missing(judged.outcomes):
+        return NO_VALUE
+    return TOO_CLOSE if judged.losses else MET
 
 
 def _verdict_on_interval(limit: Limit, interval: Interval) -> str:

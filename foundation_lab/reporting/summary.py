@@ -10,7 +10,8 @@ from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
-from foundation_lab.analytics.objectives.verdicts import Verdict, objectives
+from foundation_lab.analytics.judging.single_run import verdicts_of
+from foundation_lab.analytics.objectives.verdicts import Verdict
 from foundation_lab.analytics.run_tables import aggregates as counted, incidents, simpy_models
 from foundation_lab.analytics.run_tables.failures import Failures, failures
 from foundation_lab.analytics.run_tables.measures import summaries
@@ -193,7 +194,7 @@ def summarise(recording: Recording | str | Path) -> Summary:
         faults=incidents.faults(recording),
         alerts=incidents.alerts(recording),
         protocols=protocols(recording),
-        objectives=objectives(recording),
+        objectives=verdicts_of(recording),
         failures=failures(recording),
         events=recording.counts,
         notifiers=incidents.notifiers(recording),
@@ -227,7 +228,7 @@ def summarise_aggregates(aggregates: Aggregates) -> AggregateSummary:
         clients=by_client,
         services=counted.counted_services(aggregates),
         durations=counted.counted_durations(aggregates),
-        objectives=counted.verdicts_of(aggregates),
+        objectives=verdicts_of(aggregates),
         failures=counted.counted_errors(aggregates),
         events=aggregates.counts,
     )

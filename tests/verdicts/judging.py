@@ -138,7 +138,7 @@ def _check_files(run: Run) -> None:
 
 def _check_objectives(run: Run) -> None:
     truth = run.truth("requests", "web")
-    whole, *of_periods = run.objectives
+    whole, *of_periods = run.objectives[: 1 + len(PERIODS)]  # the others are on lost work
     _expect_verdict(run, "an objective", _is_met(whole), truth.meets_limit, whole)
     for period, verdict in zip(PERIODS, of_periods, strict=True):
         right = truth.meets_limit_in(*period)
@@ -187,7 +187,7 @@ def _check_exit_codes(run: Run) -> None:
     done = command("gate", *setting, "--seeds", 1, "--workers", 0, "--at-least", f"success={LIMIT}")
     case.expect("the exit code of gate agrees", done.exit_code == int(not run.gate), done.output)
     if _has_objectives(run):
-        code = int(not _is_met(run.objectives[0]))
+        code = int(not run.gate)
         done = command("run", *setting, "--no-report", "--quiet", "--out", f"{run.saved}_again")
         case.expect("the exit code of run agrees", done.exit_code == code, run, done.output)
         done = command(

@@ -1,6 +1,9 @@
 """Whether runs pass, given their objectives, further limits and the work that they lost.
 
+Start with `judge`, which every verb asks.
+
+- `single_run`: the verdict of a recording or of aggregates. `run_verdicts` lays it out.
+- `applying`: adds objectives to a recording that already exists.
 - `lost_work`: finds the losses that no limit covers.
 - `each_client`: turns general limits into one for each client, for ``each=True``.
-- `run_verdicts`: the verdicts and error budgets of one run, as tables.
 """

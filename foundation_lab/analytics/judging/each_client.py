@@ -67,13 +67,13 @@ def _per_client(limit: Limit, every: Sequence[Limit], runs: Sequence[Outcome]) -
     is_measured = any(limit.metric in run.measured for run in runs)
     if whose not in {"", total} or not names.is_of_work(key) or is_measured:
         return
-    if not whose and (entities := sorted({name for run in runs for name in run.declared})):
-        # A SimPy model's declared entities take the place of journeys.
-        unlimited = (name for name in entities if not same_limit_on(name, limit, every))
+    if not whose and (spans := sorted({name for run in runs for name in run.declared})):
+        # Outermost spans and a SimPy model's entities take the place of journeys.
+        unlimited = (name for name in spans if not same_limit_on(name, limit, every))
         yield from (limit._replace(metric=names.join(name, key)) for name in unlimited)
         return
-    if not whose and any(run.work and (run.work.is_own or run.work == MODEL_CALLS) for run in runs):
-        yield limit  # the main work belongs to no journey
+    if not whose and any(run.work == MODEL_CALLS for run in runs):
+        yield limit  # model calls belong to no journey
     # Beside ``journeys.p99``, plain ``p99`` can only mean the response time.
     is_of_responses = not whose and bool(same_limit_on(total, limit, every))
     responding = {client.name for run in runs for client in run.clients}

@@ -4,7 +4,7 @@ With ``success >= 99 %``, a client that sends 0.5 % of the requests may fail eve
 may lose every message. So each stream without a limit of its own is held to the nearest limit that
 the user did set. Giving it one, however low, declares that its losses are intended.
 
-In a sweep, gate or search, a loss is a miss if the limits were meant to catch it: a limit on errors
+For a run and every verb, a loss is a miss if the limits were meant to catch it: a limit on errors
 names no stream, or the stream has only a limit on latency, which it could meet by failing. A fault
 sweep looks for any harm, so it counts every `Gap`, such as a backlog. An attempt that something
 else makes good is never more than a caution. If aggregates leave that open, there is no verdict.
@@ -78,9 +78,9 @@ class Gap(Note):
         return gap
 
 
-def lost_work(runs: Collection[Outcome], limits: Sequence[Limit]) -> list[Gap]:
-    """Return the `uncovered_losses` that the limits and objectives were meant to catch."""
-    return list(filter(_is_miss, uncovered_losses(runs, limits)))
+def is_miss(problem: str | None) -> TypeGuard[Gap]:
+    """Return whether a caution is on a loss that the limits and objectives were meant to catch."""
+    return isinstance(problem, Gap) and problem.is_miss
 
 
 def uncovered_losses(runs: Collection[Outcome], limits: Sequence[Limit]) -> list[str]:
@@ -628,13 +628,9 @@ def _capitalised(statement: str) -> str:
     return statement[0].upper() + statement[1:]
 
 
-def _is_miss(problem: str | None) -> TypeGuard[Gap]:
-    return isinstance(problem, Gap) and problem.is_miss
-
-
 def _gravity(problem: str | None) -> tuple[bool, bool]:
     """Return a key by which a certain miss comes last, after an undecided one."""
-    return _is_miss(problem), _is_miss(problem) and not problem.is_undecided
+    return is_miss(problem), is_miss(problem) and not problem.is_undecided
 
 
 def _background_backlogs(runs: Collection[Outcome], cover: _Cover) -> Iterator[str]:

@@ -6,6 +6,7 @@ from collections import Counter
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from foundation_lab.analytics.judging.single_run import verdict_on, verdicts_of
 from foundation_lab.analytics.objectives.display import headline_of
 from foundation_lab.analytics.objectives.error_budget import (
     Budget,
@@ -25,6 +26,7 @@ from foundation_lab.documents.card import Card
 from foundation_lab.documents.cells import Phrase, Strong, Worded
 from foundation_lab.documents.table import Column, Table
 from foundation_lab.prose import plain
+from foundation_lab.recording.aggregates.aggregates import Aggregates
 from foundation_lab.recording.objectives import names
 from foundation_lab.recording.objectives.directions import on_reversed_limits
 from foundation_lab.recording.objectives.stored import objectives_in
@@ -58,25 +60,28 @@ class VerdictTable(NamedTuple):
     all_met: bool
 
 
-def verdict_table(run: Events, splits: Mapping[Verdict, Split] = {}) -> VerdictTable | None:
+def verdict_table(
+    run: Events | Aggregates, splits: Mapping[Verdict, Split] = {}
+) -> VerdictTable | None:
     """Return the verdicts of a run, if it has objectives. `splits` come from reruns."""
     declared = objectives_in(run.facts)
     if not declared:
         return None
-    verdicts = objectives(run)
-    doubts = dict.fromkeys(filter(None, (doubt_on(run, objective) for objective in declared)))
-    others = [*on_limits_beyond_the_run(run, declared), *on_unnamed_work(run, declared)]
-    return table_of(verdicts, run.clock, splits, [*doubts, *others])
+    judged, clock = verdict_on(run), Clock()
+    cautions: list[str] = list(judged.losses)
+    if not isinstance(run, Aggregates):
+        clock = run.clock
+        cautions += dict.fromkeys(filter(None, (doubt_on(run, each) for each in declared)))
+        cautions += [*on_limits_beyond_the_run(run, declared), *on_unnamed_work(run, declared)]
+    return VerdictTable(_card_of(judged.verdicts, clock, splits, cautions), not judged.fails)
 
 
-def table_of(
+def _card_of(
     verdicts: Sequence[Verdict],
-    clock: Clock | None = None,
-    splits: Mapping[Verdict, Split] = {},
-    cautions: Sequence[str] = (),
-) -> VerdictTable:
-    """Return the card of some verdicts."""
-    clock = clock or Clock()
+    clock: Clock,
+    splits: Mapping[Verdict, Split],
+    cautions: Sequence[str],
+) -> Card:
     undecided = (verdict for verdict in verdicts if verdict.undecided)
     reasons = [f"no verdict on {label_of(each, clock)}: {each.undecided}" for each in undecided]
     keys = (names.split(each.name)[1] for each in verdicts if not each.quantity)
@@ -85,8 +90,7 @@ def table_of(
     cautions = [*dict.fromkeys([*reasons, *on_directions(verdicts)]), *cautions]
     checks = [check_of(verdict, clock) for verdict in verdicts]
     headline = headline_of(ObjectiveTable([Setting("", [checks])]))
-    card = Card(headline, table_of_verdicts(verdicts, clock, splits), footer, cautions)
-    return VerdictTable(card, all(verdict.met for verdict in verdicts))
+    return Card(headline, table_of_verdicts(verdicts, clock, splits), footer, cautions)
 
 
 def table_of_verdicts(
@@ -131,7 +135,7 @@ def objective_table(run: Events) -> pl.DataFrame:
 
 def checks_of(run: Events) -> list[Check]:
     """Return the verdict of a run on each of its objectives."""
-    return [check_of(verdict, run.clock) for verdict in objectives(run)]
+    return [check_of(verdict, run.clock) for verdict in verdicts_of(run)]
 
 
 def check_of(verdict: Verdict, clock: Clock | None = None) -> Check:

@@ -6,8 +6,9 @@ import math
 from functools import cached_property
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from foundation_lab.analytics.judging.single_run import verdicts_of
 from foundation_lab.analytics.objectives.indicators.subjects import stream_of
-from foundation_lab.analytics.objectives.verdicts import objectives as verdicts_of
+from foundation_lab.errors import UnknownName
 from foundation_lab.measures.items import ROUNDING
 from foundation_lab.measures.measure import measure
 from foundation_lab.measures.metrics import QUANTILES, success_within
@@ -124,7 +125,10 @@ class Limits:
         for verdict in self.verdicts:
             is_of_stream = not (_is_of_resource(verdict) or verdict.metric in names.OF_PROCESSES)
             if self._run is not None and not verdict.undecided and is_of_stream:
-                work, group = stream_of(self._run, Objective(verdict.client, verdict.metric))
+                try:
+                    work, group = stream_of(self._run, Objective(verdict.client, verdict.metric))
+                except UnknownName:  # a server's background jobs can be lost, but are no stream
+                    continue
                 groups = work.groups if group is None else [group]
                 if len(groups) == 1:  # a limit on several streams together holds for none of them
                     found.setdefault((work.kind.name, groups[0]), []).append(verdict)

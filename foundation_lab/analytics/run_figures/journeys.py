@@ -50,3 +50,8 @@ def uses_name(taken: Iterable[str]) -> bool:
 def is_of_work(metric: str) -> bool:
     """Return whether a name ends in a metric that all kinds of work have, such as ``p99``."""
     return names.is_of_work(names.split(metric)[1])
+
+
+def is_plain(metric: str) -> bool:
+    """Return whether a name is such a metric without the prefix of a stream."""
+    return is_of_work(metric) and not names.split(metric)[0]

@@ -13,9 +13,7 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.analytics.objectives import verdicts as objectives
-from foundation_lab.analytics.objectives.indicators.subjects import (
-    main_work_without_clients,
-)
+from foundation_lab.analytics.objectives.indicators.subjects import outermost_spans, plain_work
 from foundation_lab.analytics.run_figures.ceilings import ceilings_in
 from foundation_lab.analytics.run_figures.consumers import consumer_name, consumers_of
 from foundation_lab.analytics.run_figures.downstream import OF_AGENTS, callers_of, trace
@@ -62,7 +60,7 @@ from foundation_lab.recording.scenario_layout import Layout
 from foundation_lab.recording.work import from_aggregates
 from foundation_lab.recording.work.custom_events import is_nested, own_work_of
 from foundation_lab.recording.work.custom_services import doubtful_utilisations
-from foundation_lab.recording.work.declared.entities import declared_work, leading_work
+from foundation_lab.recording.work.declared.entities import declared_work
 from foundation_lab.recording.work.estimates import advice_on, estimates_in
 from foundation_lab.recording.work.from_aggregates import (
     counted_work,
@@ -92,6 +90,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
 
     from foundation_lab.recording.aggregates.sketch import Floats
+    from foundation_lab.recording.events import Events
 
 MOST_FAULTS: Final = WINDOWS
 """The number of faults that an outcome keeps; a chart could not show more."""
@@ -137,6 +136,14 @@ def outcome_of(
     return outcome
 
 
+def objectives_of(run: Events | Aggregates) -> tuple[objectives.Verdict, ...]:
+    """Return the verdict on each objective of a run, without measuring anything else."""
+    if not isinstance(run, Aggregates):
+        return objectives.objectives(run)
+    total, clients = counted.requests_of(run)
+    return objectives.objectives_of_totals(run.facts, clients, total)
+
+
 def figures_in(result: object) -> Outcome:
     """Return what a model's result measures, without the events that it is made of."""
     outcome = Outcome()
@@ -147,16 +154,16 @@ def figures_in(result: object) -> Outcome:
 def _usual_figures(result: Any, measure: Callable[[Any], Any] | None) -> Outcome:
     outcome = Outcome()
     kinds: list[_KindOfWork] = []
-    further_kinds: list[_KindOfWork] = []
+    choices: list[str] = []
     _add(outcome, result)
     if isinstance(result, Aggregates | Recording):
         outcome.defects, outcome.estimates = result.facts.defects, result.facts.estimates
         outcome.cautions, outcome.rules = result.facts._all_cautions, result.facts._rules
-        if not is_simpy_model(result.counts):
-            kinds = _counted_kinds(result) if isinstance(result, Aggregates) else _kinds(result)
-        elif isinstance(result, Recording):
-            kinds, further_kinds = _kinds_of_simpy_model(result)
-        if kinds and not outcome.clients:
+        kinds, choices = _kinds(result)
+        if choices[1:]:  # plain names such as ``p99`` mean nothing then
+            outcome.total = None
+            outcome.samples.pop(LATENCY, None)
+        elif kinds and not outcome.clients and (choices or not is_simpy_model(result.counts)):
             outcome.work, outcome.total, outcome.samples[LATENCY], _ = kinds[0]
         outcome.ceilings = ceilings_in(result, outcome.clients)
         usage = usage_of(result)
@@ -172,10 +179,10 @@ def _usual_figures(result: Any, measure: Callable[[Any], Any] | None) -> Outcome
         _add_load(outcome, result, load_of(result, usage, layout), kinds)
     if measure is not None:
         _add(outcome, measure(result))
-    for each in (*kinds, *further_kinds):
+    for each in kinds:
         _add_kind(outcome, each)
-    if isinstance(result, Recording) and is_simpy_model(result.counts):
-        _add_declarations(outcome, result)
+    prefixes = {kind.name: work.name for kind, work in outcome.kinds}
+    outcome.declared = tuple(prefixes[name] for name in choices if name in prefixes)
     _add_uncounted_failures(outcome, result)
     _add_reasons_for_bounds(outcome, result)
     if outcome.clients and REQUESTS.name not in outcome.measured:
@@ -239,28 +246,21 @@ def _add_recording(outcome: Outcome, recording: Recording) -> None:
             outcome.is_too_short |= is_unsettled(account, client.name)
 
 
-def _kinds(run: Recording) -> list[_KindOfWork]:
-    """Return each kind of work but the requests of clients; without clients, the main one first."""
+def _kinds(run: Recording | Aggregates) -> tuple[list[_KindOfWork], list[str]]:
+    """Return each kind of work but the requests of clients, and the `outermost_spans` among them.
+
+    Without clients, the work that plain names mean comes first.
+    """
+    if isinstance(run, Aggregates):
+        return _counted_kinds(run)
     every = {each.kind.name: each for each in work_of(run)}
-    main = None if has_clients(run) else main_work_without_clients(run)
+    main = None if has_clients(run) else plain_work(run)
     first = [] if main is None else [main]
     # Resources have figures of their own, and sessions tell what became of their messages.
     left_out = {kind.name for kind in (REQUESTS, *OF_SIMPY_MODELS, *(work.kind for work in first))}
     left_out |= {AGENT_MESSAGES.name} if SESSIONS.name in every else set()
     others = (each for name, each in every.items() if name not in left_out)
-    return [_measured(work) for work in (*first, *others)]
-
-
-def _kinds_of_simpy_model(run: Recording) -> tuple[list[_KindOfWork], list[_KindOfWork]]:
-    """Return the main work, if any, and the other spans and timed events.
-
-    Plain `p99` and `success` need exactly one declared entity, or they would be ambiguous. The work
-    at resources and stores is left out, because each of them has its own metrics.
-    """
-    leading = leading_work(run)
-    own = [_measured(work) for work in work_of(run) if work.kind not in OF_SIMPY_MODELS]
-    mains = int(len(leading) == 1)  # `work_of` has the leading work first
-    return own[:mains], own[mains:]
+    return [_measured(work) for work in (*first, *others)], outermost_spans(run)
 
 
 def _add_process_counts(outcome: Outcome, run: Recording | Aggregates) -> None:
@@ -269,11 +269,6 @@ def _add_process_counts(outcome: Outcome, run: Recording | Aggregates) -> None:
     for process, counts in every.items():
         known = {key: count for key, count in counts.items() if count is not None}
         outcome.usage |= {names.join(process, key): count for key, count in known.items()}
-
-
-def _add_declarations(outcome: Outcome, run: Recording) -> None:
-    prefixes = {kind.name: work.name for kind, work in outcome.kinds}
-    outcome.declared = tuple(prefixes[name] for name in leading_work(run) if name in prefixes)
 
 
 def _add_uncounted_failures(outcome: Outcome, run: object) -> None:
@@ -297,11 +292,13 @@ def _measured(work: Work) -> _KindOfWork:
     return _KindOfWork(work.kind, account.total, Sample.of(account.successful()), account)
 
 
-def _counted_kinds(run: Aggregates) -> list[_KindOfWork]:
-    return [
-        _KindOfWork(work.kind, *counted.counted_stream(run, TOTAL, work))
-        for work in counted_work(run)
-    ]
+def _counted_kinds(run: Aggregates) -> tuple[list[_KindOfWork], list[str]]:
+    """Return the same as `_kinds`. Aggregates do not show nesting, so any span may be outermost."""
+    every = [] if is_simpy_model(run.counts) else counted_work(run)
+    kinds = [_KindOfWork(work.kind, *counted.counted_stream(run, TOTAL, work)) for work in every]
+    if from_aggregates.counted_requests(run) or not (kinds and kinds[0].kind.is_own):
+        return kinds, []
+    return kinds, [each.kind.name for each in kinds if each.kind.is_own]
 
 
 def _add_kind(outcome: Outcome, work: _KindOfWork) -> None:

@@ -11,7 +11,7 @@ from typing import Any, Final, Literal, NamedTuple
 import numpy as np
 
 from foundation_lab.analytics.objectives.indicators.readings import UNKNOWN_UNIT, reading_of_totals
-from foundation_lab.analytics.objectives.indicators.subjects import no_outcomes_in_simpy
+from foundation_lab.analytics.objectives.indicators.subjects import ambiguous, no_outcomes_in_simpy
 from foundation_lab.analytics.objectives.indicators.waiters import NOT_GRANTED, too_few_granted
 from foundation_lab.analytics.objectives.judge import (
     Judgement,
@@ -100,6 +100,8 @@ _ROUNDING: Final = 1e-9
 """The relative rounding error of a figure. A millisecond, measured after an hour, has 5e-10."""
 _MOST_OTHER_KINDS: Final = 3
 """The further kinds of work that are shown by default; a run may have dozens of own events."""
+_MOST_SPANS: Final = 6
+"""Likewise, the spans or entities of a run that has no other work."""
 
 
 class Metric(NamedTuple):
@@ -444,7 +446,7 @@ def metric_named(name: str, outcomes: Sequence[Outcome]) -> Metric:
     """Return a metric of some runs.
 
     Raises:
-        UnknownName: Runs completed, and none has such a metric.
+        UnknownName: Runs completed, and none has such a metric, or a plain name is ambiguous.
     """
     if _is_measured(name, outcomes):
         metric = _figure(name, outcomes)
@@ -454,6 +456,9 @@ def metric_named(name: str, outcomes: Sequence[Outcome]) -> Metric:
             metric = None  # a client's column keeps its name
         metric = metric or _of_service(name, outcomes) or _of_vocabulary(name, outcomes)
     if metric is None:
+        spans = dict.fromkeys(span for each in outcomes for span in each.declared)
+        if len(spans) > 1 and journeys.is_plain(name):
+            raise ambiguous(name, spans)
         error = _unobserved(name, outcomes) or _unmeasured(name, outcomes)
         raise error or _unknown_of_service(name, outcomes) or _unknown_metric(name, outcomes)
     return with_declared_unit(metric, outcomes)
@@ -470,12 +475,6 @@ def with_declared_unit(metric: Metric, outcomes: Sequence[Outcome]) -> Metric:
 
 def _unknown_metric(name: str, outcomes: Sequence[Outcome]) -> UnknownName:
     """Return the error for a name that is no metric, with the way to make it one."""
-    entities = dict.fromkeys(entity for each in outcomes for entity in each.declared)
-    if entities and journeys.is_of_work(name) and name == _last_key(name):
-        choices = " or ".join(repr(f"{entity}.{name}") for entity in entities)
-        return UnknownName(
-            f"Unknown metric {name!r}. Name one of the declared entities: {choices}."
-        )
     if remedy := _remedy_for_journeys(name, outcomes):
         return UnknownName(f"Unknown metric {name!r}. {remedy}")
     known = vocabulary.with_same_percentile(name, _known_names(outcomes))
@@ -600,10 +599,11 @@ def usual_metrics(outcomes: Sequence[Outcome]) -> list[str]:
     if queues := queues_behind_publishers(outcomes):
         of_queues = [f"{queue}.{name}" for queue in queues for name in ("success", "mean", "p99")]
         return list(dict.fromkeys(["success", *of_queues, *measured]))
-    if any(each.clients or each.work for each in outcomes):
+    is_ambiguous = any(each.declared[1:] for each in outcomes)
+    if not is_ambiguous and any(each.clients or each.work for each in outcomes):
         return list(dict.fromkeys(["success", "mean", "p99", *measured]))
-    entities = dict.fromkeys(name for each in outcomes for name in each.declared)
-    measured = [f"{name}.{figure}" for name in entities for figure in journeys.SHOWN] + measured
+    spans = list(dict.fromkeys(name for each in outcomes for name in each.declared))[:_MOST_SPANS]
+    measured = [f"{name}.{figure}" for name in spans for figure in journeys.SHOWN] + measured
     events = {name.removeprefix("foundation.") for each in outcomes for name in each.events}
     return measured or sorted(events)
 

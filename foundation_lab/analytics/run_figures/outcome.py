@@ -125,7 +125,8 @@ class Outcome(msgspec.Struct, omit_defaults=True):
             are the prefixes of their metrics, as in ``journeys.web``.
         doubts: For the outcomes and custom services that may be misread, the statement and
             the advice of a caveat, by the prefix of their metrics.
-        declared: The names of the `kinds` that are the declared entities of a plain SimPy model.
+        declared: Without clients, the `kinds` that are outermost spans or SimPy entities. If there
+            are several, a plain name such as `p99` is ambiguous.
         readings: The further metrics that the experiment named, or why each could not be measured.
         cautions: The findings of the plausibility checks.
         stream_backlogs: The state of the unfinished work by prefix of metrics, for the streams that

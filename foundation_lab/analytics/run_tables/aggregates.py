@@ -13,11 +13,9 @@ import msgspec
 import polars as pl
 
 from foundation_lab.analytics.description import Description
-from foundation_lab.analytics.objectives.verdicts import Verdict, objectives_of_totals
 from foundation_lab.analytics.run_tables.failures import ERROR_FIELDS
 from foundation_lab.analytics.run_tables.incidents import of_kind
 from foundation_lab.analytics.run_tables.timings import WITH_OWN_TABLES
-from foundation_lab.analytics.streams.counted import requests_of
 from foundation_lab.analytics.streams.latency import Latency, latency_of, percentile_columns
 from foundation_lab.telemetry import events
 
@@ -76,12 +74,6 @@ class CountedError(msgspec.Struct, frozen=True):
     service: str | None
     error: str
     count: int
-
-
-def verdicts_of(aggregates: Aggregates) -> tuple[Verdict, ...]:
-    """Return the verdict on each objective."""
-    total, clients = requests_of(aggregates)
-    return objectives_of_totals(aggregates.facts, clients, total)
 
 
 def counted_services(aggregates: Aggregates) -> tuple[CountedService, ...]:

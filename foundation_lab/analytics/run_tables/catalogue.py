@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from foundation_lab.analytics.description import Description, tabulate
 from foundation_lab.analytics.judging.run_verdicts import budget_table, table_of_verdicts
-from foundation_lab.analytics.objectives.verdicts import objectives
+from foundation_lab.analytics.judging.single_run import verdicts_of
 from foundation_lab.analytics.run_tables import agents, imports, incidents, periods, simpy_models
 from foundation_lab.analytics.run_tables.failures import Failure, failures
 from foundation_lab.analytics.run_tables.measures import summaries
@@ -121,7 +121,7 @@ PLAIN_SOURCES: Final = {
 
 
 def _objectives(recording: Events) -> Table:
-    return table_of_verdicts(objectives(recording), recording.clock)
+    return table_of_verdicts(verdicts_of(recording), recording.clock)
 
 
 def _clients(recording: Events) -> Table:

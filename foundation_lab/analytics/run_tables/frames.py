@@ -8,7 +8,8 @@ from typing import TYPE_CHECKING, Any, Final
 import polars as pl
 
 from foundation_lab.analytics.display import About, described
-from foundation_lab.analytics.objectives.verdicts import Verdict, objectives
+from foundation_lab.analytics.judging.single_run import verdicts_of
+from foundation_lab.analytics.objectives.verdicts import Verdict
 from foundation_lab.analytics.run_tables.catalogue import PLAIN_SOURCES, source_of
 from foundation_lab.analytics.run_tables.periods import Period, periods_by_fault
 from foundation_lab.analytics.run_tables.protocols import Protocol, protocols
@@ -37,7 +38,7 @@ _SOURCES: Final = PLAIN_SOURCES | {
     "clients": source_of(Client, lambda run: requests_in(run)[1]),
     "timings": source_of(Timing, timings),
     "protocols": source_of(Protocol, protocols),
-    "objectives": source_of(Verdict, objectives),
+    "objectives": source_of(Verdict, verdicts_of),
 }
 
 _GROUPS: Final = {

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Final, Literal
 from rich.text import Text
 
 from foundation_lab.analytics.description import Description, tabulate
-from foundation_lab.analytics.judging.run_verdicts import table_of
+from foundation_lab.analytics.judging.run_verdicts import verdict_table
 from foundation_lab.analytics.objectives.judge import TOO_LONG, stood_still
 from foundation_lab.analytics.run_tables import aggregates as counted
 from foundation_lab.analytics.streams.account import SUCCESSES_ONLY, Client
@@ -58,8 +58,7 @@ def render(recording: Recording, blocks: Sequence[Block]) -> Text:
 def render_aggregates(aggregates: Aggregates, cautions: Sequence[str] = ()) -> Text:
     """Return the same for a run that kept only aggregates."""
     blocks = [Section("", _card_of(aggregates, cautions).blocks(), tone="neutral")]
-    if objectives := counted.verdicts_of(aggregates):
-        verdicts = table_of(objectives)
+    if verdicts := verdict_table(aggregates):
         tone: Literal["good", "bad"] = "good" if verdicts.all_met else "bad"
         blocks.insert(0, Section("", verdicts.card.blocks(), tone=tone))
     return _page([*blocks, *_tables_of(aggregates)], aggregates, horizon_of(aggregates))

@@ -3,7 +3,7 @@
 - `failed_runs`: runs that hit a bug, stalled, or left work unfinished.
 - `run_length`: metrics that depend on the length of the run.
 - `sample_size`: intervals based on too few seeds or tail samples.
-- `objective_terms`: objectives that are missed or reversed.
+- `objective_terms`: objectives that are reversed.
 - `listing`: names the work and the settings to which a caveat applies.
 """
 

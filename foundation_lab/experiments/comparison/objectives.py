@@ -6,21 +6,21 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
+from foundation_lab.analytics.judging.judge import JudgedRun, Ruling
 from foundation_lab.analytics.judging.run_verdicts import check_of
+from foundation_lab.analytics.judging.single_run import as_objective
 from foundation_lab.analytics.objectives.judge import Judgement
 from foundation_lab.analytics.objectives.table import Check, ObjectiveTable, Setting, Target, Unit
 from foundation_lab.analytics.objectives.verdicts import Verdict
+from foundation_lab.analytics.run_figures.outcome import Outcome
 from foundation_lab.experiments.comparison.parameters import varied
 from foundation_lab.prose import Note, code
 from foundation_lab.recording.objectives import names
-from foundation_lab.recording.objectives.declaring import Objective
 from foundation_lab.units.clock import Clock, clock_in
 from foundation_lab.units.formatting import joined, unit_of
-from foundation_lab.units.values import OpenFigure
 
 if TYPE_CHECKING:
-    from foundation_lab.analytics.run_figures.metrics import Limit, Metric
-    from foundation_lab.analytics.run_figures.outcome import Outcome
+    from foundation_lab.analytics.run_figures.metrics import Metric
     from foundation_lab.experiments.results import Results
 
 _SKETCH_ERROR: Final = 0.016
@@ -37,23 +37,23 @@ def table_of(results: Results) -> ObjectiveTable:
         "declares_time_unit": any(run.time_unit for run in results._outcomes),
     }
 
-    def checks(run: Outcome) -> list[Check]:
-        limited = [*results._limited, *results._implied.get(run.digest, ())]
-        of_limits = (_check(limit, metric, run, clock) for limit, metric in limited)
-        found = [*(check_of(each, _clock_for(each, run)) for each in run.verdicts), *of_limits]
+    def checks(run: JudgedRun) -> list[Check]:
+        outcome = run.outcome
+        found = [check_of(each, _clock_for(each, outcome)) for each in outcome.verdicts]
+        found += [_check(ruling, outcome, clock) for ruling in (*run.limits, *run.losses)]
         return list(map(_unless_met, found)) if results.interrupted else found
 
     parameters = varied(results.runs)
     settings = [
         Setting(
             results.labels[place],
-            [None if run.error else checks(run) for run in runs.finished],
+            [None if run.outcome.error else checks(run) for run in results._judged[runs].runs],
             {each.short_name: each.texts[place] for each in parameters},
         )
         for place, runs in enumerate(results.runs)
     ]
-    limits = [_check(limit, metric, None, clock).target for limit, metric in results._limited]
-    return ObjectiveTable(settings, limits)
+    unjudged = (Ruling(*limited, Judgement(met=False)) for limited in results._limited)
+    return ObjectiveTable(settings, [_check(each, Outcome(), clock).target for each in unjudged])
 
 
 def _unless_met(check: Check) -> Check:
@@ -103,20 +103,13 @@ def on_close_calls(results: Results) -> list[str]:
     return [Note(doubt, "keep events for exact values")]
 
 
-def _check(limit: Limit, metric: Metric, run: Outcome | None, clock: dict[str, bool]) -> Check:
+def _check(ruling: Ruling, run: Outcome, clock: dict[str, bool]) -> Check:
     """Return the verdict on a limit. One that a model could declare reads as that objective."""
-    bounds = limit._bounds
-    judgement = Judgement(met=False) if run is None else limit.judge(metric, run)
+    limit, metric, judgement = ruling
     is_built_in = not metric.is_measured and metric.kind not in {"events", "flag"}
     if is_built_in and names.unit_of(names.split(limit.metric)[1]):
-        objective = Objective.named(limit.metric)
-        verdict = Verdict(objective.client, objective.metric, *bounds, **judgement._asdict())
-        if run is not None and isinstance(figure := metric.figure(run), OpenFigure):
-            verdict = msgspec.structs.replace(verdict, bounds=figure.bounds)
-        if not metric.has_outcomes:
-            verdict = msgspec.structs.replace(verdict, quantity=metric.quantity)
-        return check_of(msgspec.structs.replace(verdict, **clock))
+        return check_of(msgspec.structs.replace(as_objective(ruling, run), **clock))
     name, unit = limit.text(metric), _UNITS[metric.unit]
-    target = Target(name, limit.metric, *bounds, None, None, code(limit.metric), "", unit)
+    target = Target(name, limit.metric, *limit._bounds, None, None, code(limit.metric), "", unit)
     observed = None if judgement.observed is None else float(judgement.observed)
     return Check(target, judgement.met, observed, judgement.undecided)

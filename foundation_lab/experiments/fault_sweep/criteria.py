@@ -7,21 +7,20 @@ limited metric and every one of `Timing.periods`, so its outcome has the value i
 from __future__ import annotations
 
 from collections import Counter
-from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final, TypeAlias
 
 import msgspec
 
 from foundation_lab.analytics.judging.each_client import limits_for_each, same_limit_on
+from foundation_lab.analytics.judging.judge import judge_runs, with_metrics
 from foundation_lab.analytics.judging.lost_work import (
     Gap,
     declared_limits,
     limits_in,
-    uncovered_losses,
 )
 from foundation_lab.analytics.objectives.judge import TOO_LONG
-from foundation_lab.analytics.run_figures.metrics import Limit, metric_named
+from foundation_lab.analytics.run_figures.metrics import Limit
 from foundation_lab.analytics.run_figures.outcome import LATENCY
 from foundation_lab.errors import UnknownName
 from foundation_lab.experiments.cautions.failed_runs import on_estimates
@@ -107,15 +106,13 @@ class Criteria:
         if run.error or run.defects:
             is_violation = not run.error and run.defects[0].kind == "violation"
             return Trial(run.digest, run.error or run.defects[0].text, is_violation)
-        missed = {limit: text for limit in self.limits if (text := self._miss(limit, run))}
         own = [each for each in run.verdicts if _has_bounds(each)]
+        # An objective with a period excuses the model's own faults, and not those of the sweep.
+        general = tuple(each for each in own if (each.start, each.until) == (None, None))
+        missed, cautions = self._misses(msgspec.structs.replace(run, verdicts=general))
         missed |= {
             one: each.observed_text for each in own if not each.met for one in limits_in(each)
         }
-
-        # An objective with a period excuses the model's own faults, and not those of the sweep.
-        general = tuple(each for each in own if (each.start, each.until) == (None, None))
-        cautions = uncovered_losses([msgspec.structs.replace(run, verdicts=general)], self.limits)
         gaps = [one for one in cautions if isinstance(one, Gap)]
         doubts: list[str] = [each.note for each in run.cautions if each.kind == UNAWAITED_TASK]
         doubts += [*on_estimates({"": [run]}), *(one for one in cautions if one not in gaps)]
@@ -154,16 +151,20 @@ class Criteria:
                     f"to count that, set a limit on {code(names.join(stream, 'throughput'))}",
                 )
 
-    def _miss(self, limit: Limit, run: Outcome) -> str | None:
-        """Return the observed value if a run misses a limit. An idle stream misses none."""
-        whose = names.split(limit.metric)[0]
-        if whose in self.streams and whose not in _streams_of(run) and not _is_volume(limit):
-            return None
-        with suppress(UnknownName):  # the metric exists only in other runs
-            metric = metric_named(limit.metric, [run])
-            met, _, undecided = limit.judge(metric, run)
-            return None if met else undecided or metric.text(metric.figure(run))
-        return "no value"
+    def _misses(self, run: Outcome) -> tuple[dict[Limit, str], list[str]]:
+        """Return the observed value for each missed limit, and the cautions on uncovered work."""
+        idle = set(self.streams).difference(_streams_of(run))
+        limited, missed = [], {}
+        for limit in self.limits:
+            if names.split(limit.metric)[0] in idle and not _is_volume(limit):
+                continue
+            try:
+                limited += with_metrics([limit], [run])
+            except UnknownName:  # the metric exists only in other runs
+                missed[limit] = "no value"
+        judged = judge_runs([run], limited)
+        unmet = (each for each in judged.runs[0].limits if not each.judgement.met)
+        return {each.limit: each.text(run) for each in unmet} | missed, judged.uncovered
 
 
 def _undecided(run: Outcome, unmet: Mapping[Limit, str], gaps: Sequence[Gap]) -> list[Limit]:

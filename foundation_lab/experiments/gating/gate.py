@@ -15,10 +15,8 @@ from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple
 import polars as pl
 
 from foundation_lab._interface.suggestions import explains_options
-from foundation_lab.analytics.judging.each_client import ClientLimit, is_general, limits_for_each
+from foundation_lab.analytics.judging.each_client import is_general, limits_for_each
 from foundation_lab.analytics.judging.lost_work import (
-    Gap,
-    uncovered_losses,
     without_limited_resources,
 )
 from foundation_lab.analytics.objectives.judge import TOO_LONG, Reading, objection
@@ -26,9 +24,7 @@ from foundation_lab.analytics.objectives.verdicts import label_of
 from foundation_lab.analytics.run_figures.journeys import wanted_for
 from foundation_lab.analytics.run_figures.metrics import (
     MET,
-    Limit,
     Limits,
-    Metric,
     limits_of,
     needs_events,
     note_on_limits,
@@ -81,6 +77,7 @@ from foundation_lab.units.formatting import count_text, first_few
 from foundation_lab.units.values import COUNT, NUMBER, TEXT
 
 if TYPE_CHECKING:
+    from foundation_lab.analytics.judging.judge import JudgedSetting, Limited
     from foundation_lab.charts.drawing.chart import Chart
     from foundation_lab.documents.blocks import Block
 
@@ -228,16 +225,10 @@ def gate(
     if each:
         limits = limits_of(*as_written, next(iter(results.runs[0].complete.values()), None))
         results = replace(results, limits=limits_for_each(limits, results._outcomes))
-    # The limit that a lost stream is held to becomes one of the gate's, so all outputs show it.
-    losses = results._losses.get(results.runs[0], [])
-    if losses:
-        implied = [ClientLimit(*gap.limit) for gap in losses]
-        results = replace(results, limits=[*results.limits, *implied])
-    is_lost = not all(gap.is_undecided for gap in losses)
-    if (each or is_lost) and options.get("out") is not None and not results.interrupted:
-        results.save(options["out"], force=True)  # the sweep saved them without these limits
+        if options.get("out") is not None and not results.interrupted:
+            results.save(options["out"], force=True)  # the sweep saved them without these limits
     changes = changes_in(overrides) if scenario else ()
-    verdicts = Verdicts(results, tuple(losses), recorded is not None, changes)
+    verdicts = Verdicts(results, recorded is not None, changes)
     _add_warnings(verdicts, *as_written)
     return verdicts
 
@@ -296,7 +287,7 @@ def _warn_of_gaps(verdicts: Verdicts) -> None:
         *verdicts._weak_limits,
         *on_objective_terms({"": runs}, limits),
         *on_implausible_runs({"": runs}, only_gaps=True),  # the sweep has warned of the others
-        *uncovered_losses(runs, limits),
+        *verdicts._judged.uncovered,
         *on_unserved_requests({"": without_limited_resources(runs, limits)}),
     ]
     if gaps:
@@ -396,7 +387,6 @@ class Verdicts(Result):
     """
 
     results: Results
-    _losses: tuple[Gap, ...] = ()
     _is_recorded: bool = False
     _overrides: tuple[str, ...] | None = None
     _weak_limits: tuple[str, ...] = field(default=(), init=False)
@@ -411,15 +401,14 @@ class Verdicts(Result):
 
     @cached_property
     def objectives(self) -> list[Objective]:
-        """The model's objectives followed by the limits.
+        """The model's objectives, the limits, and the error rates of streams that lost work.
 
         Its monitored rules come first if one was violated, or if there is nothing else. A violated
         rule leaves objectives and limits without a verdict. The list is empty if no run completed.
         """
         if not self._complete:
             return []
-        limits = [self._of_limit(*limited) for limited in self.results._limited]
-        others, rules = self._declared() + limits, self._monitored()
+        others, rules = self._declared() + self._of_limits(), self._monitored()
         is_violated = any(rule.verdict == "missed" for rule in rules)
         found = rules + others if is_violated or not others else others
         return list(map(_without_passes, found)) if self.results.interrupted else found
@@ -469,9 +458,9 @@ class Verdicts(Result):
         objectives = count_text(len(self.objectives), "objective")
         if self:
             return f"passed: {objectives} met in {count_text(planned, 'run')}."
-        as_written = self.objectives[: -len(self._losses)]
-        if self._losses and not (self.errors or any(each.misses for each in as_written)):
-            loss = min(self._losses, key=lambda gap: gap.is_undecided)
+        losses = self._judged.deciding_losses
+        if losses and not self.errors and all(run.meets_limits for run in self._judged.runs):
+            loss = min(losses, key=lambda gap: gap.is_undecided)
             verdict = "has no verdict" if loss.is_undecided else "failed"
             return f"{verdict}: {plain(loss.statement)}."
         misses = [miss.text for each in self.objectives for miss in each.misses.values()]
@@ -499,12 +488,13 @@ class Verdicts(Result):
     @property
     def cautions(self) -> list[str]:
         """Caveats that apply to this result."""
-        uncovered = uncovered_losses(self._complete.values(), self.results.limits)
+        losses = self._judged.deciding_losses
+        uncovered = [each for each in self._judged.uncovered if each not in losses]
         on_runs = self.results._cautions_on_runs
         if self._is_recorded:  # it is judged for what happened, not as a sample of a steady state
             on_length = set(run_length.cautions(self.results._by_label))
             on_runs = [each for each in on_runs if each not in on_length]
-        return [*self._losses, *on_runs, *self._weak_limits, *uncovered]
+        return [*losses, *on_runs, *self._weak_limits, *uncovered]
 
     @property
     def notes(self) -> list[str]:
@@ -544,8 +534,7 @@ class Verdicts(Result):
         return summaries.junit(self)
 
     def __bool__(self) -> bool:
-        all_met = all(each.verdict == "met" for each in self.objectives)
-        return bool(self.objectives) and all_met and not (self.errors or self._losses)
+        return bool(self.objectives) and not self.errors and self._judged.passes
 
     def __str__(self) -> str:
         return super().__repr__()
@@ -619,9 +608,18 @@ class Verdicts(Result):
         """The unit of each objective and limit, by its name."""
         declared = (each for run in self._complete.values() for each in run.verdicts)
         units = {each.objective: unit_of_name(each.name) for each in declared}
-        return units | {
-            limit.text(metric): unit_of(metric) for limit, metric in self.results._limited
-        }
+        return units | {limit.text(metric): unit_of(metric) for limit, metric in self._limited}
+
+    @property
+    def _judged(self) -> JudgedSetting:
+        return self.results._judged[self.results.runs[0]]
+
+    @property
+    def _limited(self) -> list[Limited]:
+        """The gate's limits, followed by those to which lost work is held."""
+        complete = [run for run in self._judged.runs if not run.outcome.error]
+        on_losses = [(each.limit, each.metric) for run in complete[:1] for each in run.losses]
+        return [*self.results._limited, *on_losses]
 
     @cached_property
     def _complete(self) -> dict[int, Outcome]:
@@ -647,14 +645,14 @@ class Verdicts(Result):
         verdict = next((each for each in declared if each.objective == objective.name), None)
         if verdict is not None:
             return self._implied_stream(verdict.name) + plain(label_of(verdict))
-        of_limits = zip(reversed(self.results.limits), reversed(self.objectives), strict=False)
-        metric = next((limit.metric for limit, each in of_limits if each is objective), None)
+        metrics = {limit.text(metric): limit.metric for limit, metric in self._limited}
+        metric = metrics.get(objective.name)
         if metric is None:  # it is a monitored rule
             return objective.name
         return self._implied_stream(metric) + objective.name
 
     def _implied_stream(self, metric: str) -> str:
-        """Return as a prefix the span that a metric such as ``mean`` means in a SimPy model."""
+        """Return as a prefix the span that a metric such as ``mean`` means."""
         runs = self._complete.values()
         entities = {name for run in runs for name in run.declared}
         is_bare = names.is_of_work(metric) and not any(metric in run.measured for run in runs)
@@ -688,14 +686,15 @@ class Verdicts(Result):
                 found[rule.removeprefix("The ")][seed] = observation
         return [Objective(name, observations) for name, observations in found.items()]
 
-    def _of_limit(self, limit: Limit, metric: Metric) -> Objective:
-        def observation(outcome: Outcome) -> Observation:
-            met, value, undecided = limit.judge(metric, outcome)
-            text = undecided or metric.text(metric.figure(outcome))
-            return Observation(value, text, met, is_decided=not undecided)
-
-        observations = {seed: observation(each) for seed, each in self._complete.items()}
-        return Objective(limit.text(metric), observations)
+    def _of_limits(self) -> list[Objective]:
+        found = [Objective(limit.text(metric), {}) for limit, metric in self._limited]
+        complete = (run for run in self._judged.runs if not run.outcome.error)
+        for seed, run in zip(self._complete, complete, strict=True):
+            for objective, ruling in zip(found, (*run.limits, *run.losses), strict=True):
+                met, value, undecided = ruling.judgement
+                text = ruling.text(run.outcome)
+                objective.observations[seed] = Observation(value, text, met, not undecided)
+        return found
 
     def _breakdowns(self) -> list[str]:
         """Return why runs could meet no limit at all, such as a bug or a standstill."""

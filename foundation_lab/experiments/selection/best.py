@@ -71,7 +71,8 @@ class Best(Result):
         - `estimate`, `low`, `high`: the metric and its confidence interval.
         - `difference`, `difference_low`, `difference_high`: the paired difference from the first
           row, with an interval that is corrected for the number of settings.
-        - `success`: the success rate of the work that the metric describes.
+        - `success`: the success rate of the metric's client, or else of all requests. For a queue
+          or another stream behind them, it is that stream's own if that is lower.
         - `more_seeds`: the further seeds needed to separate this setting from the first row.
         - `reason`: why the setting was excluded.
         """

@@ -9,6 +9,8 @@ from __future__ import annotations
 import math
 from typing import TYPE_CHECKING, NamedTuple
 
+from foundation_lab.analytics.judging.judge import judge_runs
+from foundation_lab.analytics.run_figures.journeys import uses_name
 from foundation_lab.analytics.run_figures.metrics import why_no_limit_is_met
 from foundation_lab.analytics.run_figures.outcome import BUILT_IN
 from foundation_lab.experiments.bounds import figure_in
@@ -16,6 +18,7 @@ from foundation_lab.experiments.cautions.listing import has_stalled
 from foundation_lab.experiments.comparison.verdicts import MOST_SUCCEED
 from foundation_lab.experiments.selection.direction import is_cost, is_duration
 from foundation_lab.recording.objectives import names
+from foundation_lab.recording.work.kinds import REQUESTS
 from foundation_lab.units.formatting import count_text, share_text
 from foundation_lab.units.values import OpenFigure
 
@@ -31,22 +34,23 @@ class Eligibility(NamedTuple):
 
     Attributes:
         excluded: The reason for each setting that may not.
-        success: The success rate of the work behind the metric, if the model has one.
-        success_rates: Its estimate for each setting.
+        success: The success rate that a limit should name, if the model has one.
+        success_rates: For each setting, the lowest success rate of the work behind the metric.
         failing: The settings that are ranked, although failures may flatter them.
+        do_all_miss: Whether they are ranked although none meets the sweep's objectives.
     """
 
     excluded: dict[int, str]
     success: Metric | None
     success_rates: dict[int, float]
     failing: set[int]
+    do_all_miss: bool = False
 
 
 def eligibility_of(
     results: Results, metric: Metric, limits: Sequence[Limit], confidence: float
 ) -> Eligibility:
     """Return which settings may be ranked by a metric."""
-    limited = [(limit, results._metric(limit.metric)) for limit in limits]
     # A seed that gave no value for any setting favours none of them.
     usable_seeds = {
         seed for _, seed, outcome in results._rows if metric.figure(outcome) is not None
@@ -54,14 +58,39 @@ def eligibility_of(
     excluded = {
         place: reason
         for place, runs in enumerate(results.runs)
-        if (reason := _flaw(runs, metric, usable_seeds) or _missed_limit(runs, limited))
+        if (reason := _flaw(runs, metric, usable_seeds))
     }
-    if is_cost(metric):  # without the objectives, the smallest setting would always win
-        excluded = _missed_objectives(results) | excluded
+    misses = {
+        place: reason
+        for place, runs in enumerate(results.runs)
+        if (reason := _miss(results, runs, limits))
+    }
+    # Which of several failing settings is the fastest is a fair question, but the cheapest of them
+    # is just the smallest.
+    sound = set(range(len(results.runs))) - excluded.keys()
+    do_all_miss = bool(sound) and sound <= misses.keys() and not (limits or is_cost(metric))
+    if not do_all_miss:
+        excluded = misses | excluded
 
-    success = _success_behind(metric, results)
-    if success is None:
-        return Eligibility(excluded, None, {}, set())
+    eligibility = Eligibility(excluded, None, {}, set())
+    for success in _successes_behind(metric, results):
+        found = _given_success(
+            results, metric, success, excluded, limits=limits, confidence=confidence
+        )
+        eligibility = _worse_of(eligibility, found)
+    return eligibility._replace(do_all_miss=do_all_miss)
+
+
+def _given_success(
+    results: Results,
+    metric: Metric,
+    success: Metric,
+    excluded: dict[int, str],
+    *,
+    limits: Sequence[Limit],
+    confidence: float,
+) -> Eligibility:
+    """Exclude or flag the settings that owe their value to the failures in one success rate."""
     estimates = (success.estimate(runs.finished).estimate for runs in results.runs)
     rates = {place: rate for place, rate in enumerate(estimates) if rate is not None}
     ranked = [place for place in rates if place not in excluded]
@@ -79,7 +108,7 @@ def eligibility_of(
     # An outage that hits all settings alike excludes none, so compare with the most reliable one.
     most_reliable = results.runs[max(ranked, key=rates.__getitem__)]
     level = 1 - (1 - confidence) / max(len(ranked) - 1, 1)
-    failing = set()
+    excluded, failing = dict(excluded), set()
     for place in ranked:
         change = success.difference(most_reliable.paired_with(results.runs[place]), level)
         fails_more = change.high is not None and change.high < 0
@@ -91,6 +120,16 @@ def eligibility_of(
         elif fails_more or fails_often or may_hide_tail:
             failing.add(place)
     return Eligibility(excluded, success, rates, failing)
+
+
+def _worse_of(first: Eligibility, second: Eligibility) -> Eligibility:
+    rates = first.success_rates | {
+        place: min(rate, first.success_rates.get(place, 1.0))
+        for place, rate in second.success_rates.items()
+    }
+    success = second.success if first.success is None or second.failing else first.success
+    excluded = second.excluded | first.excluded
+    return Eligibility(excluded, success, rates, first.failing | second.failing)
 
 
 def _flaw(runs: Runs, metric: Metric, usable_seeds: set[int]) -> str | None:
@@ -116,37 +155,46 @@ def _flaw(runs: Runs, metric: Metric, usable_seeds: set[int]) -> str | None:
     return "it has no estimate" if estimate is None or math.isnan(estimate) else None
 
 
-def _missed_limit(runs: Runs, limited: Sequence[tuple[Limit, Metric]]) -> str | None:
+def _miss(results: Results, runs: Runs, limits: Sequence[Limit]) -> str | None:
+    """Return why a setting does not pass. Only the `limits` of `best` apply to its estimates."""
     complete = list(runs.complete.values())
-    for limit, metric in limited:
+    limited = [(limit, results._metric(limit.metric)) for limit in limits]
+    judged = judge_runs(complete, [*limited, *results._limited])
+    for limit, metric, _, objection in judged.conditions[: len(limits)]:
         estimate = figure_in(metric.estimate(complete))
         if not limit.allows(estimate):
             return f"it misses the limit {limit.text(metric)}, with {metric.text(estimate)}"
-        for outcome in complete:
-            if objection := why_no_limit_is_met(metric, outcome, limit):
-                return f"the limit {limit.text(metric)} is inconclusive: {objection}"
-    return None
+        if objection:
+            return f"the limit {limit.text(metric)} is inconclusive: {objection}"
+    of_sweep = (run for run in results._judged[runs].runs if not run.outcome.error)
+    if misses := sum(not run.meets_limits for run in of_sweep):
+        total = count_text(len(runs.finished), "run")
+        return f"it misses the sweep's objectives or limits ({misses:,} of {total})"
+    return next((gap.statement for gap in judged.losses), None)
 
 
-def _missed_objectives(results: Results) -> dict[int, str]:
-    """Return a reason for each setting that missed the sweep's objectives or limits in any run."""
-    reasons = {}
-    for place, runs in enumerate(results.runs):
-        if misses := sum(not results._met(each) for each in runs.complete.values()):
-            total = count_text(len(runs.finished), "run")
-            reasons[place] = f"it misses the sweep's objectives or limits ({misses:,} of {total})"
-    return reasons
+def _successes_behind(metric: Metric, results: Results) -> list[Metric]:
+    """Return the success rates of the metric's own stream, and of the requests that feed it.
 
-
-def _success_behind(metric: Metric, results: Results) -> Metric | None:
-    """Return the success rate of the metric's own stream, or else that of the main work."""
-    whose, _ = names.split(metric.name.removeprefix(BUILT_IN))
-    own = names.join(whose, "success")
+    A queue sees only the messages that reach it, so shedding half of the load at the door makes it
+    faster and cheaper without a single failure of its own.
+    """
     if not metric.has_outcomes:
-        return None
+        return []
+    whose, _ = names.split(metric.name.removeprefix(BUILT_IN))
+    own = _success_of(whose, results)
     if metric.stream is not None:
-        return results._metric(metric.success_name(results._outcomes))
-    for name in (BUILT_IN + own, own, f"{BUILT_IN}success", "success"):
+        own = [results._metric(metric.success_name(results._outcomes))]
+    is_of_requests = whose in {"", REQUESTS.name, *results.clients} or uses_name([whose])
+    if own and (is_of_requests or not results.clients):
+        return own
+    return own + _success_of("", results)
+
+
+def _success_of(whose: str, results: Results) -> list[Metric]:
+    """Return the built-in success rate of a stream, if any run has it."""
+    own = names.join(whose, "success")
+    for name in (BUILT_IN + own, own):
         if any(name in run.columns and name not in run.measured for run in results._outcomes):
-            return results._metric(name)
-    return None
+            return [results._metric(name)]
+    return []

@@ -81,6 +81,8 @@ def _qualification(ranking: Ranking) -> str:
     if (excluded := eligibility.excluded) and ranking.candidates:
         which = f"{len(excluded):,} settings are" if len(excluded) > 1 else ""
         text += f"; {which or f'{_names(ranking, excluded)} is'} excluded"
+    if eligibility.do_all_miss:
+        text += "; no setting meets the objectives"
     if skipped := on_skipped_work(ranking.results, among=ranking.candidates):
         text += f"; {skipped}"
     return text

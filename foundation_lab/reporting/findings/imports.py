@@ -9,7 +9,7 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING, Final
 
-from foundation_lab.analytics.objectives.verdicts import objectives
+from foundation_lab.analytics.judging.single_run import verdict_on
 from foundation_lab.documents.card import Card
 from foundation_lab.investigation.metric_levels import course_of_metrics
 from foundation_lab.investigation.request_totals import totals_of
@@ -117,7 +117,7 @@ def _all_clear(evidence: Evidence) -> str:
         return "too few requests to find a change"
     if len(found.other_changes) or len(found.clues) or changes.headlines(evidence):
         return ""
-    if busy_workers(run) or not all(verdict.met for verdict in objectives(run)):
+    if busy_workers(run) or verdict_on(run).fails:
         return ""
     if found.unexamined or not found.has_outcomes or changes.has_correlation(evidence):
         return "no period stands out"

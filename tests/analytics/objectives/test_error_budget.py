@@ -59,7 +59,7 @@ def test_the_shares_add_up_to_the_budget_used():
 def test_only_a_limit_on_bad_work_has_a_budget():
     run = lab.run(shop, until=20.9)
     assert verdict_table(run) is None
-    limits = {"at_most": {"p99": 1, "db.utilisation": 0.5}}
+    limits = {"at_most": {"mail.p99": 1, "db.utilisation": 0.5}}
     verdicts = verdict_table(run.with_objectives(**limits))
     assert (verdicts.all_met, len(verdicts.card.table.layout().headings)) == (True, 3)
     rows = (

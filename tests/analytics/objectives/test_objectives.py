@@ -65,8 +65,11 @@ def test_failed_requests_do_not_count_as_fast(path: Path, start: float, verdict:
         for client in (summary.requests, *summary.clients):
             assert (client.latency.p50, client.latency.mean) == (0.25, 0.25)
             assert client.latency.count == client.ok < client.finished / 2
-        (found,) = summary.objectives
+        found, *on_losses = summary.objectives
         assert (found.verdict, found.met) == (verdict, verdict == "met")
+        assert [(each.metric, each.met) for each in on_losses] == [
+            ("error_rate", False)
+        ] * found.met
         assert summary.services[0].status == "down"
 
 

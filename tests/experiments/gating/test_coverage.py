@@ -28,7 +28,7 @@ from foundation_lab import (
 )
 from foundation_lab.agents import AgentRegistry, Coordinator, MajorityVote, Network
 from foundation_lab.analytics.judging.each_client import limits_for_each
-from foundation_lab.analytics.judging.lost_work import lost_work, uncovered_losses
+from foundation_lab.analytics.judging.lost_work import is_miss, uncovered_losses
 from foundation_lab.analytics.run_figures.downstream import Traced
 from foundation_lab.analytics.run_figures.metrics import limits_of, metric_named
 from foundation_lab.analytics.run_figures.outcome import Outcome
@@ -37,6 +37,10 @@ from foundation_lab.recording.work.kinds import MESSAGES, SESSIONS
 from tests.experiments.made_up import client
 
 USUAL = {"success": 0.99}
+
+
+def lost_work(runs, limits):
+    return list(filter(is_miss, uncovered_losses(runs, limits)))
 
 
 def advised(texts):
@@ -178,21 +182,26 @@ def test_attempts_inside_work_that_succeeded_only_warn(changes):
     assert (missed(verdicts), metrics) == ([], ["attempt.success"])
 
 
-@pytest.mark.parametrize(("is_nested", "expected"), [(True, []), (False, ["mail.error_rate"])])
-def test_spans_of_an_application_count_unless_they_are_inside_others(is_nested, expected):
-    def mail():
-        with telemetry.span("mail") as span:
-            span.set(outcome="error")
+def test_spans_of_an_application_count_unless_they_are_inside_others():
+    def application(is_nested):
+        with lab.record() as runs:
+            for order in range(200):
+                with telemetry.span("checkout"):
+                    if is_nested:
+                        mail(order)
+                if not is_nested:
+                    mail(order)
+        return runs[0]
 
-    with lab.record() as runs:
-        for order in range(200):
-            with telemetry.span("checkout"):
-                if is_nested and not order % 10:
-                    mail()
-            if not (is_nested or order % 10):
-                mail()
+    def mail(order):
+        with telemetry.span("mail") as span:
+            span.set(outcome="ok" if order % 10 else "error")
+
     with warnings.catch_warnings(action="ignore"):
-        assert missed(lab.gate(runs[0], at_least=USUAL)) == expected
+        assert lab.gate(application(is_nested=True), at_least=USUAL)
+        assert lab.gate(application(is_nested=True), at_most={"mail.p99": 60})
+        verdicts = lab.gate(application(is_nested=False), at_most={"mail.p99": 60})
+    assert missed(verdicts) == ["mail.error_rate"]
 
 
 def test_search_rejects_a_value_that_meets_a_latency_by_losing_work():

@@ -242,11 +242,11 @@ def test_success_rate_is_that_of_the_ranked_stream(post_offices, stream):
     assert shown[0] < 0.9
 
 
-def test_objective_that_a_winner_misses_is_named(post_offices):
+def test_setting_that_misses_an_objective_cannot_win(post_offices):
     best = post_offices.best("journeys.web.p95", at_least={"journeys.web.success": 0.5})
-    assert best.settings[0] == {"deliveries": 1}
-    (caution,) = (text for text in best.cautions if "2 of 2 runs" in text or " missed " in text)
-    assert ("parcels" in caution, "p95" in caution) == (True, False)
+    fastest = best.frame.sort("estimate").row(0, named=True)
+    assert (fastest["deliveries"], fastest["verdict"]) == (1, "excluded")
+    assert best.settings == [{"deliveries": 9}]
 
 
 def test_each_contender_is_blamed_only_for_its_own_misses():

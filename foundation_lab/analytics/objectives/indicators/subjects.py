@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from foundation_lab.analytics.streams.end_to_end import explored_streams
 from foundation_lab.analytics.usage.reading import Usage
@@ -31,6 +31,9 @@ if TYPE_CHECKING:
 
     from foundation_lab.recording.events import Events
     from foundation_lab.recording.schema import Facts
+
+_MOST_CHOICES: Final = 8
+"""The streams that an error lists; an application may have hundreds of spans."""
 
 
 class Unmeasurable(ValueError):
@@ -87,16 +90,39 @@ def is_workload(facts: Facts, name: str) -> bool:
     return name in (facts.scenario or {}).get("workloads", ())
 
 
-def main_work_without_clients(run: Events) -> Work | None:
-    """Return the main work; if requests only publish, the messages, even without a consumer.
+def plain_work(run: Events) -> Work | None:
+    """Return the work that a metric without a prefix means, or ``None`` if there is no one answer.
 
-    A sweep thus measures the same work in its runs with and without consumers.
+    It is all requests, or else all sessions, model calls or messages. Spans are never pooled,
+    because a quick health check would hide a slow checkout.
     """
-    work, published = kinds.main_work(run), run.counts.get(queue.Published.event_name, 0)
-    if work is None or work.kind != REQUESTS or not published:
-        return work
-    durations = work.ended.filter(outcome="ok")["duration"]
-    return Work(MESSAGES, run) if kinds.only_publish(durations, len(durations), published) else work
+    if kinds.has_clients(run):
+        return Work(REQUESTS, run)
+    spans = outermost_spans(run)
+    if len(spans) == 1:
+        return kinds.work_named(run, spans[0])
+    if spans or is_simpy_model(run.counts):
+        return None
+    return _main_work_without_clients(run)
+
+
+def outermost_spans(run: Events) -> list[str]:
+    """Return the spans, timed events or SimPy entities that stand for a run without other work."""
+    if kinds.has_clients(run):
+        return []
+    if is_simpy_model(run.counts):
+        return leading_work(run)
+    main = _main_work_without_clients(run)
+    if main is None or not main.kind.is_own:
+        return []
+    every = own_work_of(run)
+    return [name for name, work in every.items() if not is_nested(run, work)] or list(every)
+
+
+def ambiguous(key: str, streams: Iterable[str]) -> UnknownName:
+    """Return the error for a metric without a prefix that could mean any of some streams."""
+    choices = first_few([repr(f"{stream}.{key}") for stream in streams], _MOST_CHOICES)
+    return UnknownName(f"{key!r} is ambiguous in this run; name a stream: {choices}")
 
 
 def resource_of(run: Events, objective: Objective) -> tuple[Usage, int]:
@@ -155,22 +181,26 @@ def _journeys(run: Events) -> Work:
 
 
 def _main_work(run: Events, key: str) -> Work:
-    if kinds.has_clients(run):
-        return Work(REQUESTS, run)
-    if is_simpy_model(run.counts):
-        entities = leading_work(run)
-        if not entities and is_of_outcomes(key):
-            raise Unmeasurable(no_outcomes_in_simpy(entities))
-    else:
-        main = main_work_without_clients(run) or Work(REQUESTS, run)
-        if not main.kind.is_own:
-            return main
-        entities = [name for name, work in own_work_of(run).items() if not is_nested(run, work)]
-    if len(entities) == 1:
-        return kinds.work_named(run, entities[0])
-    streams = entities or [stream.name for stream in explored_streams(run)]
-    choices = first_few([repr(f"{stream}.{key}") for stream in streams], 4)
-    raise UnknownName(f"{key!r} is ambiguous in this run; name a stream: {choices}")
+    if (work := plain_work(run)) is not None:
+        return work
+    spans = outermost_spans(run)
+    if not (spans or is_simpy_model(run.counts)):
+        return Work(REQUESTS, run)  # the run has no work at all
+    if not spans and is_of_outcomes(key):
+        raise Unmeasurable(no_outcomes_in_simpy(spans))
+    raise ambiguous(key, spans or [stream.name for stream in explored_streams(run)])
+
+
+def _main_work_without_clients(run: Events) -> Work | None:
+    """Return the main work; if requests only publish, the messages, even without a consumer.
+
+    A sweep thus measures the same work in its runs with and without consumers.
+    """
+    work, published = kinds.main_work(run), run.counts.get(queue.Published.event_name, 0)
+    if work is None or work.kind != REQUESTS or not published:
+        return work
+    durations = work.ended.filter(outcome="ok")["duration"]
+    return Work(MESSAGES, run) if kinds.only_publish(durations, len(durations), published) else work
 
 
 def _other_stream(run: Events, name: str) -> Subject:

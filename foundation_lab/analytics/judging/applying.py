@@ -6,9 +6,9 @@ import linecache
 import re
 from typing import TYPE_CHECKING
 
+from foundation_lab.analytics.judging.single_run import verdict_on
 from foundation_lab.analytics.objectives.indicators.readings import UNKNOWN_UNIT, Meter
 from foundation_lab.analytics.objectives.indicators.subjects import Unmeasurable
-from foundation_lab.analytics.objectives.verdicts import objectives as verdicts_of
 from foundation_lab.errors import DoubtfulUserWarning, warn_without_failing
 from foundation_lab.recording.excerpt import copy_of
 from foundation_lab.recording.objectives.declaring import Limits, declare
@@ -51,9 +51,7 @@ def with_objectives(
 def warn_if_asserted(run: Events, caller: FrameType) -> None:
     """Warn if the caller asserts a recording that misses an objective; ``if run:`` is harmless."""
     line = linecache.getline(caller.f_code.co_filename, caller.f_lineno)
-    if re.search(r"(^|[:;])\s*assert\b", line) and not all(
-        verdict.met for verdict in verdicts_of(run)
-    ):
+    if re.search(r"(^|[:;])\s*assert\b", line) and verdict_on(run).fails:
         warn_without_failing(
             "An objective was not met, but a recording with events is always truthy. Use "
             "`assert lab.gate(run)` instead.",

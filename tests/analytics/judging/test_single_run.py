@@ -1,0 +1,85 @@
+"""A run's own verdict includes the gate's rule on lost work."""
+
+import json
+
+import pytest
+
+from foundation_lab import Backend, Simulation, Workload, constant_rate, lab
+from foundation_lab.errors import DoubtfulUserWarning
+from tests.cli.running import command_line
+
+MAIL = """
+name: mail
+description: Orders send mail in the background, and half of it fails.
+seed: 1
+horizon: 20
+services:
+  shop: {kind: server, endpoints: {order: [10ms, {call: mail.send, background: true}]}}
+  mail: {kind: server, error_rate: 0.5, endpoints: {send: 10ms}}
+workloads:
+  web: {arrivals: {kind: poisson, rate: 10}, call: [shop.order]}
+objectives:
+  - {client: web, metric: p99, at_most: 1s}
+"""
+
+
+def shop(seed=1, error_rate=0.5, limits=("p99",), keep="events"):
+    sim = Simulation(seed, keep=keep)
+    db = Backend(sim, "db", service_time=0.01, error_rate=error_rate)
+    Workload(sim, "web", constant_rate(10), db.request)
+    if limits:
+        sim.add_objectives(at_most=dict.fromkeys(limits, 0.9))
+    return sim
+
+
+def verdicts(run):
+    return dict(run.objective_table().select("metric", "verdict").rows())
+
+
+def test_lost_requests_miss_a_latency_objective(tmp_path):
+    run = lab.run(shop, until=20)
+    assert verdicts(run) == {"p99": "met", "web.error_rate": "missed"}
+    assert run.objective_table()["worst"][1] == (run.requests["outcome"] != "ok").mean()
+    assert run.frame("objectives")["verdict"].to_list() == ["met", "missed"]
+    assert verdicts(lab.load(run.save(tmp_path / "run"))) == verdicts(run)
+    assert "1 of 2 objectives" in lab.overview(run).headline
+    with pytest.warns(DoubtfulUserWarning):
+        assert run
+
+
+def test_declared_loss_is_allowed():
+    run = lab.run(shop, until=20)
+    allowed = run.with_objectives(at_most={"web.error_rate": "90%"})
+    assert verdicts(allowed) == {"p99": "met", "web.error_rate": "met"}
+
+
+def test_healthy_run_has_only_its_own_objectives():
+    assert verdicts(lab.run(shop, until=20, overrides={"error_rate": 0})) == {"p99": "met"}
+
+
+def test_log_that_loses_requests_misses_its_latency_objective():
+    log = lab.run(shop, until=20, overrides={"limits": ()}).requests
+    run = lab.read(log.select("time", "duration", "outcome"), unit="s")
+    run = run.with_objectives(at_most={"p99": 1})
+    assert list(verdicts(run).values()) == ["met", "missed"]
+    assert not lab.gate(run)
+
+
+@pytest.mark.parametrize("keep", ["events", "aggregates"])
+@pytest.mark.parametrize(("limits", "code"), [("[p99]", 1), ("[]", 0), ("[p99, error_rate]", 0)])
+def test_exit_code_follows_the_verdict(keep, limits, code, tmp_path):
+    settings = "--set", f"limits={limits}", "--set", f"keep={keep}", "--keep", keep
+    done = command_line(
+        "run", f"{__file__}:shop", "--until", 20, "--json", *settings, folder=tmp_path
+    )
+    assert done.returncode == code
+    assert all(each["met"] for each in json.loads(done.stdout)["objectives"]) == (code == 0)
+
+
+def test_background_jobs_of_a_scenario_count_as_in_its_gate(tmp_path):
+    path = tmp_path / "mail.yaml"
+    path.write_text(MAIL, encoding="utf-8")
+    run = lab.run(path).with_objectives(at_least={"success": 0.99})
+    assert verdicts(run) == verdicts(lab.gate(run, seeds=1, workers=0))
+    assert verdicts(run)["mail.error_rate"] == "missed"
+    assert "mail" in lab.overview(run).headline
