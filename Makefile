@@ -57,7 +57,7 @@ release-check:  ## the release jobs; repeat it to resume
 	.ci/release
 
 check-service: schema manual  ## the tests that concern a new service: make check-service NAME=hedge
-	$(call PART_PYTEST,services) $(SIMULATED_PART_TESTS) tests/investigation/test_every_service.py \
+	$(call PART_PYTEST,services) $(SIMULATED_PART_TESTS) tests/services/roles tests/investigation/test_every_service.py \
 	    tests/scenario/test_build.py tests/scenario/services/test_services.py tests/time_units/test_units_of_time.py tests/test_oracles.py \
 	    tests/test_laws_at_events.py::test_invariants_hold_at_every_event_of_a_family \
 	    tests/test_project.py::test_every_service_error_is_exported_at_the_top_level

@@ -77,3 +77,8 @@ def _location(package: str) -> str | None:
         return None
     location = file or next(iter(folders or ()), None)
     return None if location is None else str(location)
+
+
+def is_built_in(thing: object) -> bool:
+    """Return whether this package defines a class or a function."""
+    return str(getattr(thing, "__module__", "")).startswith(f"{PRODUCT}.")

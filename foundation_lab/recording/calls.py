@@ -14,7 +14,7 @@ import polars as pl
 
 from foundation_lab import errors
 from foundation_lab.output.memory import free_bytes
-from foundation_lab.recording.call_roles import call_parts, has_role, kinds_with_role
+from foundation_lab.recording.call_roles import call_parts, has_role, kinds_with_role, leaf_kinds
 from foundation_lab.recording.followed_work import Failure
 from foundation_lab.recording.parents import enclosing_calls, spans_of
 from foundation_lab.recording.remembered import forget, if_remembered, remembered
@@ -220,7 +220,8 @@ def callers_of(recording: Events, work: pl.DataFrame, calls: pl.DataFrame) -> pl
     runs_code = pl.any_horizontal(
         has_role(role, recording) for role in ("client", "server", "wrapper", "consumer")
     )
-    callers = calls.filter(runs_code, pl.col("kind") != "backend").select(
+    is_leaf = pl.col("kind").is_in(leaf_kinds(recording, "server"))
+    callers = calls.filter(runs_code, ~is_leaf).select(
         "correlation_id", parent="sequence", since="start"
     )
     around = work.join(callers, on="correlation_id").filter(

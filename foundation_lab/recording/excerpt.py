@@ -148,6 +148,8 @@ def copy_of(recording: AnyRun) -> AnyRun:
 def _of_a_part(facts: Facts, spine: pl.DataFrame) -> Facts:
     resources = tuple(each.without_spans() for each in facts.resources)
     failures = renumbered(facts.failures, spine["sequence"])
+    if (own := facts.own_failures) and own.decided:
+        facts = msgspec.structs.replace(facts, own_failures=renumbered(own, spine["sequence"]))
     return msgspec.structs.replace(
         facts, resources=resources, open_calls=None, objectives=(), failures=failures
     )

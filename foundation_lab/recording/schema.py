@@ -44,6 +44,9 @@ FOLLOWED_FORMAT: Final = 5
 SEQUELS_FORMAT: Final = 6
 """The `format_version` of a run with `FollowedWork.sequels`, which older versions would ignore."""
 
+PASSED_ON_FORMAT: Final = 7
+"""The `format_version` of a run whose `Facts.own_failures` clear a service of a failure."""
+
 INCOMPLETE: Final = "incomplete"
 """The status of a checkpoint: the process may have emitted later events, which were not saved."""
 
@@ -268,7 +271,7 @@ class WholeRun(msgspec.Struct, frozen=True):
 
 
 class DeclaredFailures(msgspec.Struct, frozen=True):
-    """The outcomes that `Recording.with_failures` declared.
+    """The outcomes that `Recording.with_failures` declared, or `Facts.own_failures`.
 
     Attributes:
         decided: One bit for each event, by `sequence`: whether it ends work with such an outcome.
@@ -336,6 +339,8 @@ class Facts(msgspec.Struct, frozen=True):
         busy_ids: The correlation ids of the background processes that had not ended.
         open_calls: In a model without clients, the arrival times of the outermost open calls at
             each service; ``None`` up to version 0.11.0.
+        own_failures: Whether the failed calls of users' services raised their errors themselves, by
+            the events that end them; ``None`` up to version 0.11.0.
         resources: The capacities of services, and the use of their slots that no event states.
         requesters: For each request to a SimPy resource, the number of the process on whose behalf
             it was made, or 0; packed as integers of four bytes.
@@ -385,6 +390,7 @@ class Facts(msgspec.Struct, frozen=True):
     entities: EntityFacts | None = None
     busy_ids: tuple[str, ...] = ()
     open_calls: dict[str, tuple[float, ...]] | None = None
+    own_failures: DeclaredFailures | None = None
     is_of_application: bool = False
     cautions: tuple[Caution, ...] = ()
     objectives: tuple[Objective, ...] = ()
@@ -453,6 +459,7 @@ class Facts(msgspec.Struct, frozen=True):
             entities=None,
             busy_ids=(),
             open_calls=None,
+            own_failures=None,
             failures=None,
         )
 

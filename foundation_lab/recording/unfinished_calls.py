@@ -14,23 +14,15 @@ from typing import TYPE_CHECKING, Final
 import numpy as np
 import polars as pl
 
-from foundation_lab.recording.call_roles import call_parts
+from foundation_lab.recording.call_roles import call_parts, leaf_kinds, resource_kinds
 from foundation_lab.recording.excerpt import excerpt, sequences_in_whole
 from foundation_lab.recording.parents import enclosing_brackets
 from foundation_lab.recording.storage.lookups import events_with_ids
-from foundation_lab.telemetry.events import adaptive_limit, bulkhead
 from foundation_lab.telemetry.resource_facts import NO_EVENT, SPAN_FIELDS, WITHDRAWN
 
 if TYPE_CHECKING:
     from foundation_lab.recording.events import Events
     from foundation_lab.telemetry.call_parts import CallPart
-
-_CALL_KINDS: Final = {
-    "backend": "backend",
-    "bulkhead": bulkhead.CALLS.name,
-    "adaptive_limiter": adaptive_limit.CALLS.name,
-}
-"""The kind of call at each kind of resource that can have calls without events."""
 
 _SCHEMA: Final = {
     "service": pl.String,
@@ -85,16 +77,18 @@ def with_unfinished_calls(
 
 def _calls_without_events(recording: Events) -> pl.DataFrame:
     """Return the calls of which only a span tells, each with the last event before it."""
-    resources = [each for each in recording.facts.resources if each.kind in _CALL_KINDS]
+    leaves, wrappers = leaf_kinds(recording, "server"), resource_kinds("wrapper")
+    kinds = {name: name for name in leaves} | {slots: kind.name for slots, kind in wrappers.items()}
+    resources = [each for each in recording.facts.resources if each.kind in kinds]
     if not resources:
         return pl.DataFrame(schema=_SCHEMA)
     fields = [np.frombuffer(each.spans).reshape(-1, len(SPAN_FIELDS)) for each in resources]
     owners = np.arange(len(resources)).repeat([len(each) for each in fields])
     spans = pl.DataFrame(np.concatenate(fields), SPAN_FIELDS, orient="row").with_columns(
         service=pl.Series([each.name for each in resources]).gather(owners),
-        kind=pl.Series([_CALL_KINDS[each.kind] for each in resources]).gather(owners),
+        kind=pl.Series([kinds[each.kind] for each in resources]).gather(owners),
     )
-    at_backend = pl.col("kind") == "backend"
+    at_backend = pl.col("kind").is_in(leaves)
     # A request in service also has the span of its wait, which says when it arrived.
     arrival = pl.when(at_backend).then(pl.col("start").min().over("service", "event"))
     is_open, is_withdrawn = pl.col("end") == math.inf, pl.col("phase") == WITHDRAWN

@@ -6,13 +6,12 @@ written out after all overrides, so the server's other keys are those of each re
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, get_args
+
+from foundation_lab.scenario.services.load_balancer import ReplicaSetSpec
 
 if TYPE_CHECKING:
     from foundation_lab.scenario.documents.document import Document
-
-REPLICABLE: Final = ("backend", "processor_sharing", "event_loop", "server")
-"""The kinds that a replica set accepts as its `backend`."""
 
 _OF_THE_SET: Final = ("replicas", "algorithm")
 """The keys of the short form. Either makes a set, so that one can be set and the other varied."""
@@ -23,8 +22,11 @@ def with_replica_sets(document: Document) -> Document:
     services = document.data.get("services")
     if not isinstance(services, dict):
         return document
+    replicable = [
+        each.tag() for each in get_args(ReplicaSetSpec.model_fields["backend"].annotation)
+    ]
     for name, keys in services.items():
-        if not isinstance(keys, dict) or keys.get("kind") not in REPLICABLE:
+        if not isinstance(keys, dict) or keys.get("kind") not in replicable:
             continue
         if any(key in keys for key in _OF_THE_SET):
             document = document.wrapped(("services", name), "replica_set", "backend", _OF_THE_SET)

@@ -103,6 +103,7 @@ class Cache(Service):
     """
 
     kind: ClassVar[str] = "cache"
+    _traits = ("slows",)
     Hit = events.cache.Hit
     Miss = events.cache.Miss
     Loaded = events.cache.Loaded

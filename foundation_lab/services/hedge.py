@@ -13,6 +13,7 @@ from foundation_lab.simulation.invocation import delegated_call, error_name, ign
 from foundation_lab.simulation.kernel.process import ABANDONED
 from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.simulation.kernel.waiting import trigger
+from foundation_lab.simulation.open_work import stating_call
 from foundation_lab.telemetry import events
 from foundation_lab.units.quantities import Seconds, Whole, converts_arguments
 
@@ -73,6 +74,7 @@ class Hedge(CountingService):
     """
 
     kind: ClassVar[str] = "hedge"
+    _traits = ("repeats",)
     _runs_in_caller: ClassVar[bool] = True
     AttemptStarted = events.hedge.Started
     Won = events.hedge.Won
@@ -101,6 +103,7 @@ class Hedge(CountingService):
         self._stream = sim.stream(f"hedge.{name}.budget")
         super().__init__(sim, name)
 
+    @stating_call("began")
     def call(self, fn: Callable[[], Any]) -> Generator[Any, Any, Any]:
         """Return the first successful result of several attempts to call `fn` (``yield from``).
 

@@ -65,6 +65,7 @@ class NetworkLink(CountingService):
     """
 
     kind: ClassVar[str] = "network_link"
+    _traits = ("slows",)
     CallStarted = events.network_link.Started
     Finished = events.network_link.Finished
     Delivered = events.network_link.Delivered

@@ -75,6 +75,7 @@ class ResourceManager(Service):
     """
 
     kind: ClassVar[str] = "resource_manager"
+    _traits = ("holds",)
     Acquired = events.resource.Acquired
     Released = events.resource.Released
     Exhausted = events.resource.Exhausted

@@ -7,15 +7,15 @@ from collections.abc import Callable
 from enum import StrEnum
 from inspect import isgeneratorfunction
 from itertools import count
-from typing import TYPE_CHECKING, Any, ClassVar
+from typing import TYPE_CHECKING, Any, ClassVar, Literal
 
+from foundation_lab._user_code.own_code import is_built_in
 from foundation_lab.errors import ServiceDown, warn_without_failing
 from foundation_lab.faults.impairments import OF_WHOLE_CALLS, SLOWING
 from foundation_lab.services.custom.methods import (
     USUAL_CALLS,
     Method,
     guarded,
-    is_built_in,
     mentions,
     methods_of,
 )
@@ -37,6 +37,16 @@ if TYPE_CHECKING:
 
 Finished = Callable[[str, str, str | None, float], Event]
 """The class of an event that ends a call; see `Service.ending_with`."""
+
+Trait = Literal["holds", "limits", "refuses", "repeats", "slows"]
+"""What a wrapping service does, which the checks of a scenario must know before it runs.
+
+- ``holds``: it has slots, which a step of a server can hold.
+- ``limits``: it protects what it wraps from overload.
+- ``refuses``: it refuses calls at once in normal operation, for an unknown time.
+- ``repeats``: it makes several attempts, so a time limit around it is not that of one attempt.
+- ``slows``: it can delay or end a loop of messages.
+"""
 
 
 class Health(StrEnum):
@@ -103,9 +113,10 @@ class Service:
     Restarted = events.service.Restarted
     ServiceHealth = events.service.HealthCheck
     possible_faults: ClassVar[tuple[type[Fault], ...]] = ()
+    """Faults that the service supports as `impairments`; in addition, any service can crash."""
+    _traits: ClassVar[tuple[Trait, ...]] = ()
     _runs_in_caller: ClassVar[bool] = False
     """Whether it is a policy, such as a retry, which a real system has inside its caller."""
-    """Faults that the service supports as `impairments`; in addition, any service can crash."""
 
     _is_from_scratch: ClassVar[bool] = False  # a user's class that extends no built-in service
     _has_guarded_calls: ClassVar[bool] = False
@@ -439,7 +450,11 @@ class _GuardedCallEnd(CallEnd):
 
     def __exit__(self, _type: object, error: BaseException | None, _traceback: object) -> None:
         failure = self._failure(error)
-        super().__exit__(_type, error if failure is None else failure, _traceback)
+        ending = error if failure is None else failure
+        super().__exit__(_type, ending, _traceback)
+        part = getattr(self._finished, "call_part", None)
+        if isinstance(ending, Exception) and part and part.kind.role == "wrapper":
+            self._service.sim._origins.note(self._service, ending, wraps=True)
         if failure is not None:
             raise failure from None
 

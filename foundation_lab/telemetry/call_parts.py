@@ -9,6 +9,7 @@ recording keeps them.
 from typing import Final, Literal, get_args
 
 import msgspec
+from msgspec.structs import replace
 
 Role = Literal["client", "server", "wrapper", "gate", "queue", "consumer", "task"]
 """What a service does in its calls; see `CallKind`."""
@@ -43,6 +44,9 @@ class CallKind(msgspec.Struct, frozen=True, omit_defaults=True):
         role: What the service does in a call.
         overlapping: Whether one process has several calls open that end in any order, as the
             attempts of a hedge do. Their events need the field `attempt`, which counts from 1.
+        delays: Whether a wrapper may hold a call up after its start, as a network link does.
+            Otherwise its self time is that of the code which it runs for its caller.
+        resource: The kind of the service's slots in `resource_usage`, if that is not `name`.
 
     Raises:
         ValueError: The role is unknown.
@@ -65,6 +69,8 @@ class CallKind(msgspec.Struct, frozen=True, omit_defaults=True):
     name: str
     role: Role
     overlapping: bool = False
+    delays: bool = False
+    resource: str | None = None
 
     def __post_init__(self) -> None:
         if self.role not in get_args(Role):
@@ -89,10 +95,13 @@ class CallKind(msgspec.Struct, frozen=True, omit_defaults=True):
         *,
         fields: dict[str, str] | None = None,
         error: str | None = None,
+        own_errors: tuple[str, ...] = (),
+        own_after: tuple[str, ...] = (),
         since: int = 0,
     ) -> "CallPart":
         """Declare that an event ends the call that a `start` began; arguments as in `CallPart`."""
-        return CallPart(self, "end", outcome, error, fields or {}, since=since)
+        part = CallPart(self, "end", outcome, error, fields or {}, since=since)
+        return replace(part, own_errors=own_errors, own_after=own_after)
 
     def whole(
         self,
@@ -100,13 +109,15 @@ class CallKind(msgspec.Struct, frozen=True, omit_defaults=True):
         *,
         fields: dict[str, str] | None = None,
         error: str | None = None,
+        passes_on: bool = False,
         since: int = 0,
     ) -> "CallPart":
         """Declare that an event ends a call without a `start`, such as one that was refused.
 
         Such a call contains no other calls. The arguments are those of `CallPart`.
         """
-        return CallPart(self, "whole", outcome, error, fields or {}, since=since)
+        part = CallPart(self, "whole", outcome, error, fields or {}, since=since)
+        return replace(part, passes_on=passes_on)
 
     def resume(self, *, since: int = 0) -> "CallPart":
         """Declare that an event continues work that a queue accepted, without starting a call.
@@ -129,9 +140,16 @@ class CallPart(msgspec.Struct, frozen=True, omit_defaults=True):
         wait: The field of a start with the seconds for which the call had waited.
         since: For events of this package, the `REVISION` from which they have this part. Earlier
             recordings keep the calls that they had.
+        own_errors: The names of the errors that a wrapper raises itself. It passes on all others,
+            unless the part has an `outcome` or an `error`. A user's `Service` need not declare
+            them, because the run observes where each of its errors was raised.
+        own_after: The names of the events after which a wrapper has no call in progress, so that
+            a failure that directly follows one of them is its own.
+        passes_on: Whether a whole call only repeats an error, as a cached one does.
 
     Raises:
         ValueError: The outcome or a column is unknown.
+        TypeError: `own_errors` or `own_after` is not a tuple of names.
     """
 
     kind: CallKind
@@ -141,12 +159,18 @@ class CallPart(msgspec.Struct, frozen=True, omit_defaults=True):
     fields: dict[str, str] = {}
     wait: str | None = None
     since: int = 0
+    own_errors: tuple[str, ...] = ()
+    own_after: tuple[str, ...] = ()
+    passes_on: bool = False
 
     def __post_init__(self) -> None:
         if self.outcome is not None and self.outcome not in OUTCOMES:
             raise ValueError(
                 f"outcome={self.outcome!r} is invalid. Expected one of {', '.join(OUTCOMES)}."
             )
+        for names in (self.own_errors, self.own_after):
+            if not isinstance(names, tuple) or not all(isinstance(name, str) for name in names):
+                raise TypeError(f"Expected a tuple of names, such as ('TimedOut',), got {names!r}.")
         for column in self.fields:
             if column not in FROM_FIELDS:
                 raise ValueError(

@@ -8,7 +8,7 @@ import pytest
 
 from foundation_lab.errors import UnknownName
 from foundation_lab.recording.recording import Recording
-from foundation_lab.recording.schema import STAMPS, Facts
+from foundation_lab.recording.schema import STAMPS, DeclaredFailures, Facts
 from foundation_lab.recording.storage.dtypes import SPINE
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.telemetry import catalogue, events
@@ -194,7 +194,14 @@ def test_facts_include_name_seed_start_and_end() -> None:
     sim = Simulation(5, name="lunch", start=datetime(2026, 1, 7, 12, tzinfo=UTC))
     sim.run(until=60)
     assert sim.recording.facts == Facts(
-        "lunch", 5, "2026-01-07T12:00:00+00:00", 60.0, exact_parents=True, revision=4, open_calls={}
+        "lunch",
+        5,
+        "2026-01-07T12:00:00+00:00",
+        60.0,
+        exact_parents=True,
+        revision=4,
+        open_calls={},
+        own_failures=DeclaredFailures(),
     )
 
 

@@ -1,13 +1,9 @@
 """The key `replicas` on a single service, which is short for a replica set of it."""
 
-from typing import get_args
-
 import pytest
 
 from foundation_lab.errors import InvalidFile
 from foundation_lab.scenario.load import load_scenario
-from foundation_lab.scenario.replicas import REPLICABLE
-from foundation_lab.scenario.services import ReplicaSetSpec
 
 SERVER = "{kind: server, workers: 2, endpoints: {get: 1}}"
 
@@ -52,7 +48,5 @@ def test_table_of_an_override_may_lie_outside_the_folder(load):
 
 
 def test_only_the_backends_of_a_replica_set_have_the_short_form(load):
-    sections = get_args(ReplicaSetSpec.model_fields["backend"].annotation)
-    assert tuple(each.tag() for each in sections) == REPLICABLE
     with pytest.raises(InvalidFile, match="Unknown key 'replicas'"):
         load("{kind: retry}", "replicas=2")

@@ -19,7 +19,7 @@ from foundation_lab.analytics.calls.call_trees import (
 from foundation_lab.analytics.calls.session_causes import explain, listed
 from foundation_lab.errors import DeadlinePassed, TimedOut
 from foundation_lab.recording.events import Events
-from foundation_lab.recording.relays.wrappers import RELAYS
+from foundation_lab.recording.relays.wrappers import is_relay
 from foundation_lab.recording.sessions.table import failed_sessions
 from foundation_lab.recording.texts.secrets import without_secrets
 from foundation_lab.recording.traces.attributes import shown_calls
@@ -77,8 +77,7 @@ def explain_call(recording: Events, sequence: int) -> Account:
     is_related = pl.col("correlation_id").eq_missing(pl.lit(correlation_id, pl.String))
     related = all_calls.filter(is_related)
     tree = add_inner_calls(outermost, related.filter(pl.col("sequence") != sequence))
-    is_relay = pl.col("kind").is_in(RELAYS) & (not recording.facts.files)
-    calls = shown_calls(recording, tree).with_columns(is_relay=is_relay)
+    calls = shown_calls(recording, tree).with_columns(is_relay=is_relay(recording))
     request = calls.row(0, named=True)
     children = by_parent(calls.with_columns(pl.col("duration").fill_null(0)))
 
@@ -133,7 +132,7 @@ def _failure_chain(recording: Events, calls: pl.DataFrame, related: pl.DataFrame
     has the call that it `awaited`, if that is known. Such a call may lie within one that never
     ended, so it is looked for in all `related` calls.
     """
-    links = inner_failures(calls, are_simulated=not recording.facts.files)
+    links = inner_failures(recording, calls)
     origins = interrupted_calls(recording, shown_calls(recording, related), links)
     links = links.join(origins, on="sequence", how="anti")
     awaited = {call["sequence"]: call for call in origins.to_dicts()}

@@ -24,14 +24,13 @@ _DECIMALS: Final = 6
 """The start of a call is computed from its end, so it agrees with an event only when rounded."""
 
 
-def reached_servers(run: Events, event: type[Event], is_counted: pl.Expr) -> int | None:
-    """Return how many of some attempts reached a server or a queue.
+def reached_servers(run: Events, starts: pl.DataFrame) -> int | None:
+    """Return how many of the attempts with some start events reached a server or a queue.
 
     The others ended before, as at an open breaker or in a cache. An attempt that is still open
     counts as having reached one. The result is ``None`` if none of them called any service, or if
     one was given up without a trace at a server: a backend records a call only when it leaves.
     """
-    starts = run.frame(event).filter(is_counted)
     calls = _calls_beside(run, starts).with_columns(_REQUEST)
     keys = ["correlation_id", "service", "attempt", "start"]
     began = starts.select(

@@ -13,6 +13,7 @@ import polars as pl
 
 from foundation_lab.analytics.named_series.grid import SERVICE, Grid, Measured
 from foundation_lab.analytics.usage.reading import Usage, release_large_history
+from foundation_lab.analytics.usage.sources import kinds_with_calls
 from foundation_lab.recording.backoffs import backoffs_within
 from foundation_lab.recording.call_roles import call_parts, kinds_with_role
 from foundation_lab.recording.calls import SCHEMA, calls_without_clients, incoming_among
@@ -28,7 +29,7 @@ from foundation_lab.recording.traces.failures import (
 from foundation_lab.recording.traces.self_times import measure_own_times
 from foundation_lab.recording.traces.trees import NO_ROW, find_parents, rows_of
 from foundation_lab.recording.work.kinds import AGENT_MESSAGES, SESSIONS, work_of
-from foundation_lab.telemetry.events import backend, cache, custom_service, event_loop, rate_limiter
+from foundation_lab.telemetry.events import backend, custom_service, event_loop, rate_limiter
 from foundation_lab.telemetry.pattern import StoredName
 from foundation_lab.telemetry.resource_facts import CUSTOM_SERVICE, HOLDING
 from foundation_lab.units.values import NUMBER, PER_SECOND, SECONDS, SHARE
@@ -49,9 +50,6 @@ UTILISATION: Final = "utilisation"
 QUEUE: Final = "queue"
 LOSSES: Final = "losses"
 """The measures of a service."""
-
-_ONE_REQUEST_FOR_EACH_CALL: Final = frozenset({"backend", "server", "consumers"})
-"""The kinds of resource whose requests are the calls of their service."""
 
 _ROUNDING: Final = 1e-8
 """The seconds below which an own time is only the rounding error of a difference of times."""
@@ -137,9 +135,10 @@ def _of_resources(usage: Usage, grid: Grid, chosen: Numbers) -> Iterator[Measure
     requests, utilisation, queue = (
         figures[name].reshape(-1, len(grid)) for name in ("requests", "utilisation", "mean_queue")
     )
+    of_calls = kinds_with_calls("server", "consumer")
     for number, resource in enumerate(usage.history.resources[place] for place in chosen):
         name, counts = resource.name, np.nan_to_num(requests[number])
-        if resource.kind in _ONE_REQUEST_FOR_EACH_CALL and resource.is_complete:
+        if resource.kind in of_calls and resource.is_complete:
             yield Measured(name, LOAD, SERVICE, PER_SECOND, counts / np.diff(grid.edges), counts)
         has_limit = np.isfinite(utilisation[number]).any()
         if has_limit:
@@ -224,7 +223,7 @@ def _never_started(recording: Events) -> pl.Expr:
     sequences = [
         recording.frame(StoredName(name), ["sequence"])["sequence"]
         for name, part in call_parts(recording).items()
-        if part.place == "whole" and part.kind.role != "server" and name != cache.Hit.event_name
+        if part.place == "whole" and part.kind.role != "server" and not part.passes_on
     ]
     return pl.col("sequence").is_in(pl.concat([pl.Series(dtype=pl.Int64), *sequences]).implode())
 

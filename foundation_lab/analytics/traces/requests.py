@@ -13,7 +13,12 @@ from foundation_lab.analytics.calls.groups import sessions_within
 from foundation_lab.analytics.traces.legs import Leg, Trace
 from foundation_lab.charts.drawing.texts import call_name
 from foundation_lab.recording.backoffs import backoffs_within
-from foundation_lab.recording.call_roles import ends_of_waits, kinds_with_role
+from foundation_lab.recording.call_roles import (
+    call_parts,
+    ends_of_waits,
+    kinds_with_role,
+    leaf_kinds,
+)
 from foundation_lab.recording.calls import requests_among
 from foundation_lab.recording.excerpt import excerpt
 from foundation_lab.recording.parents import causes_of
@@ -22,7 +27,7 @@ from foundation_lab.recording.traces.attributes import attribute_texts, shown_ca
 from foundation_lab.recording.traces.call_table import served_calls
 from foundation_lab.recording.traces.routes import OTHER
 from foundation_lab.recording.traces.trees import find_parents, or_null
-from foundation_lab.telemetry.pattern import StoredName, resolve
+from foundation_lab.telemetry.pattern import StoredName
 from foundation_lab.units.formatting import duration_text
 
 if TYPE_CHECKING:
@@ -93,6 +98,7 @@ def examples(recording: Events, requests: pl.DataFrame) -> list[Example]:
     children = by_parent(_with_queues(recording, every).sort("start", "sequence"))
     callees = _only_callees(calls)
     wrappers = kinds_with_role(recording, "client", "wrapper")
+    leaves = leaf_kinds(recording, "server", "gate")
     admissions = _admissions(recording, requests["correlation_id"])
     is_imported = bool(recording.facts.files)
     causes = {} if is_imported else _causes(recording, requests["sequence"].to_list())
@@ -108,7 +114,7 @@ def examples(recording: Events, requests: pl.DataFrame) -> list[Example]:
         for step in path_steps(request, children):
             place = _place(step, children, retries, callees, wrappers)
             place = f"in {route}" if (route := routes.get(step["sequence"])) else place
-            path.append(step | {"place": place, "admissions": _within(step, admitted)})
+            path.append(step | {"place": place, "admissions": _within(step, admitted, leaves)})
         own_causes = causes.get(request["sequence"], [])
         found.append(Example(request, tree, path, own_causes))
     return found
@@ -172,14 +178,16 @@ def _with_inner_calls(recording: Events, requests: pl.DataFrame) -> pl.DataFrame
 
 
 def _with_queues(recording: Events, calls: pl.DataFrame) -> pl.DataFrame:
-    """Add `queued_until`: when a backend or server began to work on the call."""
+    """Add `queued_until`: when a server began to work on the call."""
     is_own = _is_in("sequence", calls["sequence"])
     waits = [
         batch.filter(is_own)
-        for event in ("backend.served", "server.finished")
-        for batch in recording.batches(StoredName(resolve(event)), ["sequence", "wait"])
+        for event, part in call_parts(recording).items()
+        if part.kind.role == "server" and part.completes and "wait" in recording.schema(event)
+        for batch in recording.batches(StoredName(event), ["sequence", "wait"])
     ]
-    in_queues = pl.concat(waits).rename({"wait": "in_queue"})
+    none = pl.DataFrame(schema={"sequence": pl.Int64, "wait": pl.Float64})
+    in_queues = pl.concat([none, *waits], how="vertical_relaxed").rename({"wait": "in_queue"})
     with_waits = calls.join(in_queues, on="sequence", how="left")
     queued_until = pl.col("start") + pl.col("in_queue")
     return with_waits.with_columns(queued_until=queued_until.fill_null(-np.inf))
@@ -267,10 +275,10 @@ def _admissions(recording: Events, ids: pl.Series) -> dict[str | None, list[Row]
     return found
 
 
-def _within(step: Row, admissions: list[Row]) -> list[tuple[str, float]]:
+def _within(step: Row, admissions: list[Row], leaves: list[str]) -> list[tuple[str, float]]:
     """Return the limiters and seconds of the waits that lie within a step of the critical path."""
-    if step["kind"] in {"backend", "connection"}:  # they call nothing; the wait was beside them
-        return []
+    if step["kind"] in leaves:  # it calls nothing, so the wait at another service was beside it
+        admissions = [each for each in admissions if each["service_id"] == step["service"]]
     earliest = step["start"] - _ROUNDING
     latest = step["time"] + _ROUNDING
     waits = []

@@ -48,6 +48,7 @@ from foundation_lab.analytics.usage.history import (
 )
 from foundation_lab.analytics.usage.statistics import Figures
 from foundation_lab.analytics.usage.time_in_system import TimeInSystem
+from foundation_lab.recording.call_roles import leaf_kinds, resource_kinds
 from foundation_lab.telemetry.resource_facts import GRANTED, UNDECLARED, WAITING, WITHDRAWN
 from foundation_lab.telemetry.store_facts import QUEUE
 from foundation_lab.units.formatting import share_text
@@ -59,8 +60,8 @@ reaches `NEGLIGIBLE`."""
 _NEARLY_FULL: Final = 0.9
 """A resource with this utilisation lets the throughput rise by a ninth at most."""
 
-_LEAF_KINDS: Final = ("backend", "event_loop", "cores", "serial", RATE_LIMITER, *WITHOUT_SLOTS)
-"""These kinds of resource have no holders that could wait in another queue."""
+_LEAF_KINDS: Final = ("cores", "serial", RATE_LIMITER, *WITHOUT_SLOTS)
+"""The kinds of resource other than servers whose holders cannot wait in another queue."""
 
 
 class Bottleneck(msgspec.Struct, frozen=True):
@@ -154,7 +155,7 @@ def find_bottleneck(
     links: dict[int, list[Link]] = {}
     causes: dict[int, Link] = {}
     clauses, who = [], None
-    may_be_blocked = (queues > 0) & ~history.having(*_LEAF_KINDS)
+    may_be_blocked = (queues > 0) & ~_is_leaf(history)
     if may_be_blocked.any() and len(names) > 1:
         who = requesters()
         if who is not None and (who.of_spans[may_be_blocked[history.spans.resource]] >= 0).any():
@@ -263,6 +264,12 @@ def _mean_service(history: History, served: float, period: tuple[float, float]) 
     return float(served / granted) if served > 0 and granted else last - first
 
 
+def _is_leaf(history: History) -> Array:
+    """Return for each resource whether it has no holders that could wait in another queue."""
+    servers = resource_kinds("server").keys() & leaf_kinds(None, "server")
+    return history.having(*servers, *_LEAF_KINDS)
+
+
 def _offered_load(history: History, period: tuple[float, float], held: Array) -> Array:
     """Return the utilisation that each resource would need in order to serve all its requests."""
     spans, (first, last) = history.spans, period
@@ -333,7 +340,7 @@ def _second_limit(
     has_slots = ~history.having(*WITHOUT_SLOTS)
     busy = [link for link in links if has_slots[link.inner] and link.utilisation >= _NEARLY_FULL]
     is_busy = np.isin(np.arange(len(has_slots)), [link.inner for link in busy])
-    may_wait = is_busy & ~history.having(*_LEAF_KINDS)
+    may_wait = is_busy & ~_is_leaf(history)
     theirs = links_of_holders(history, period, who, may_wait) if may_wait.any() else {}
     return [
         f"its holders also need {history.resources[link.inner].name}, "

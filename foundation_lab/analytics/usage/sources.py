@@ -9,7 +9,9 @@ import polars as pl
 
 from foundation_lab.analytics.usage.history import Resource
 from foundation_lab.errors import BackendError
+from foundation_lab.recording.call_roles import resource_kinds
 from foundation_lab.telemetry import events as e
+from foundation_lab.telemetry.call_parts import Role
 from foundation_lab.telemetry.event import Event
 from foundation_lab.telemetry.resource_facts import (
     CUSTOM_SERVICE,
@@ -95,6 +97,11 @@ SOURCES: Final = (
 )
 
 
+def kinds_with_calls(*roles: Role) -> set[str]:
+    """Return the kinds of resource at which each call of a service with a role is one request."""
+    return resource_kinds(*roles).keys() & {source.kinds for source in SOURCES}
+
+
 def numbers_of(source: Source, stated: Sequence[ResourceFacts]) -> dict[str, int]:
     """Map the name of each resource that can emit an event to its index in `stated`."""
     kinds = source.kinds.split()
@@ -108,11 +115,11 @@ def numbers_of(source: Source, stated: Sequence[ResourceFacts]) -> dict[str, int
 def named(stated: Sequence[ResourceFacts], taken: Collection[str] = ()) -> list[Resource]:
     """Return the resources with unique names.
 
-    If several have the same name, a backend or server keeps it. The others get their kind as a
+    If several have the same name, that of a server keeps it. The others get their kind as a
     suffix, as in ``db.pool``.
     """
-    owners = dict.fromkeys(taken, "")
-    for each in sorted(stated, key=lambda each: each.kind not in {"backend", "server"}):
+    owners, of_servers = dict.fromkeys(taken, ""), kinds_with_calls("server")
+    for each in sorted(stated, key=lambda each: each.kind not in of_servers):
         owners.setdefault(each.name, each.kind)
     return [
         Resource(

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Final
 
 import polars as pl
 
-from foundation_lab.recording.call_roles import call_parts, has_role, kinds_with_role
+from foundation_lab.recording.call_roles import call_parts, has_role, leaf_kinds, parts_of_users
 from foundation_lab.recording.relays.cache_loads import has_shared_loads, joined_loads
 from foundation_lab.telemetry import events as e
 from foundation_lab.telemetry.fault_kinds import traits_of
@@ -24,7 +24,6 @@ FAILED: Final = ("error", "timeout", "rejected")
 
 _LINKS: Final = {"sequence": pl.Int64, "inner": pl.Int64}
 
-_BACKENDS: Final = (e.backend.CALLS.name, e.event_loop.CALLS.name)
 _ERRORS_OF_BACKENDS: Final = ("BackendError", "ServiceDown", "ConnectionReset")
 """The events of a backend do not say which of these errors its caller saw."""
 
@@ -124,8 +123,8 @@ def _cached_errors(recording: Events) -> pl.DataFrame:
 
 
 def _custom_kinds(recording: Events) -> list[str]:
-    built_in = {*_BACKENDS, e.server.CALLS.name}
-    return [kind for kind in kinds_with_role(recording, "server") if kind not in built_in]
+    kinds = {part.kind for part in parts_of_users(recording).values()}
+    return [kind.name for kind in kinds if kind.role == "server"]
 
 
 def _jobs(recording: Events, unexplained: pl.DataFrame) -> pl.DataFrame:
@@ -165,7 +164,7 @@ def _from_workers(recording: Events, calls: pl.DataFrame, jobs: pl.DataFrame) ->
     is_same = (
         pl.when(pl.col("inner_error").is_not_null())
         .then(pl.col("error").eq_missing(pl.col("inner_error")))
-        .when(pl.col("inner_kind").is_in(_BACKENDS))
+        .when(pl.col("inner_kind").is_in(leaf_kinds(recording, "server")))
         .then(pl.col("error").is_in(_ERRORS_OF_BACKENDS).fill_null(value=True))
         .otherwise(pl.col("outcome") == pl.col("inner_outcome"))
     )

@@ -36,6 +36,7 @@ from foundation_lab.recording.schema import (
     FAULT_CHANGES_FORMAT,
     FOLLOWED_FORMAT,
     FORMAT_VERSION,
+    PASSED_ON_FORMAT,
     SEQUELS_FORMAT,
     Manifest,
 )
@@ -160,7 +161,7 @@ def read_manifest(folder: Path) -> Manifest:
         raise InvalidRecording(message)
     try:
         text = path.read_bytes().removeprefix(codecs.BOM_UTF8)  # some editors add it
-        require_version(path, text, SEQUELS_FORMAT)
+        require_version(path, text, PASSED_ON_FORMAT)
         manifest = msgspec.json.decode(text, type=Manifest)
     except RecursionError:
         raise InvalidRecording(f"{path} is not a valid manifest: {too_deep()}") from None
@@ -184,6 +185,8 @@ def require_version(path: Path, text: bytes, newest: int) -> None:
 
 def format_of(recording: Events, usual: int) -> int:
     """Return the lowest `format_version` for a recording, so that older releases can read it."""
+    if (own := recording.facts.own_failures) and own.decided != own.failed:
+        return PASSED_ON_FORMAT
     if any(each.sequels for each in recording.facts.followed):
         return SEQUELS_FORMAT
     if recording.facts.followed:

@@ -16,11 +16,17 @@ from typing import TYPE_CHECKING, Final
 import polars as pl
 
 from foundation_lab.errors import DeadlinePassed
+from foundation_lab.recording.call_roles import leaf_kinds
 from foundation_lab.recording.calls import ROOT_COLUMNS, calls_of
 from foundation_lab.recording.dataframes import IS_OUTCOME_KNOWN
 from foundation_lab.recording.excerpt import excerpt, sequences_in_whole
 from foundation_lab.recording.relays import handovers
-from foundation_lab.recording.relays.wrappers import RELAYS, is_relayed, responsible_callers
+from foundation_lab.recording.relays.wrappers import (
+    is_relay,
+    is_relayed,
+    may_answer_late,
+    responsible_callers,
+)
 from foundation_lab.recording.remembered import once_per_run
 from foundation_lab.recording.sessions.table import failed_sessions, sessions_of
 from foundation_lab.recording.storage.row_numbers import or_null, rows_of
@@ -33,10 +39,6 @@ if TYPE_CHECKING:
     from foundation_lab.recording.events import Events
 
 FAILED: Final = handovers.FAILED
-
-_NETWORK_KINDS: Final = ("network_link", "transit")
-"""An error takes time to travel back through these calls, so they may end later than the
-failure."""
 
 
 def with_root_errors(
@@ -83,7 +85,7 @@ def with_roots_of_messages(recording: Events, messages: pl.DataFrame) -> pl.Data
     return messages.join(roots.drop("message_id"), on="sequence", how="left", maintain_order="left")
 
 
-def inner_failures(calls: pl.DataFrame, *, are_simulated: bool) -> pl.DataFrame:
+def inner_failures(recording: Events, calls: pl.DataFrame) -> pl.DataFrame:
     """Return a row for each failed call that can be traced to a call within it.
 
     Returns:
@@ -98,7 +100,13 @@ def inner_failures(calls: pl.DataFrame, *, are_simulated: bool) -> pl.DataFrame:
         return (pl.col(later) - pl.col(earlier) > rounding).fill_null(value=False)
 
     callers = failed.select(
-        parent="sequence", ended="time", kind="kind", own_outcome="outcome", own_error="error"
+        "kind",
+        parent="sequence",
+        ended="time",
+        own_outcome="outcome",
+        own_error="error",
+        is_relay=is_relay(recording),
+        may_be_late=may_answer_late(recording),
     )
     within = (
         calls.select("sequence", "parent", "start", "time", "outcome", "error")
@@ -121,9 +129,8 @@ def inner_failures(calls: pl.DataFrame, *, are_simulated: bool) -> pl.DataFrame:
     )
     # A server answers with an error of its own.
     at_once = (is_same | kind.eq_missing("server")) & ~is_after("ended", "time")
-    passes_on = pl.when(kind.is_in(_NETWORK_KINDS)).then(is_same).otherwise(at_once)
-    is_relay = kind.is_in(RELAYS).fill_null(value=False) & are_simulated
-    inherits_timeout = (pl.col("outcome") == "timeout") & ~is_relay
+    passes_on = pl.when("may_be_late").then(is_same).otherwise(at_once)
+    inherits_timeout = (pl.col("outcome") == "timeout") & ~pl.col("is_relay")
     has_own_timeout = (pl.col("own_outcome") == "timeout") & ~inherits_timeout
     return (
         last.join(went_on, on="parent", how="anti")
@@ -148,7 +155,8 @@ def fatal_sessions(recording: Events, calls: pl.DataFrame) -> pl.DataFrame:
     sessions = failed_sessions(recording).select(
         "sequence", "start", "time", "service", "outcome", "error", "correlation_id"
     )
-    callers = calls.filter(pl.col("outcome").is_in(FAILED), pl.col("kind") != "backend").select(
+    is_leaf = pl.col("kind").is_in(leaf_kinds(recording, "server"))
+    callers = calls.filter(pl.col("outcome").is_in(FAILED), ~is_leaf).select(
         "correlation_id", "time", parent="sequence", since="start"
     )
     around = sessions.join(callers, on=["correlation_id", "time"]).filter(
@@ -202,7 +210,7 @@ def _roots(recording: Events, failed: pl.DataFrame, calls: pl.DataFrame | None) 
         calls = calls_of(recording) if is_complete else calls_with_ids(recording, ids.drop_nulls())
     if recording.facts.files:
         near = _near_failures(calls).with_columns(is_replaced=False, is_relayed=False)
-        links = inner_failures(near, are_simulated=False)
+        links = inner_failures(recording, near)
         origins = interrupted_calls(recording, calls, links)
         return _followed(failed, *_ending_at(origins, near, links))
 
@@ -232,7 +240,7 @@ def _simulated_links(
     sessions = fatal_sessions(recording, near)
     # The error of a session is a reason, such as no_bids, and never the type that its caller saw.
     unnamed = sessions.with_columns(error=pl.lit(None, pl.String))
-    links = inner_failures(pl.concat([near, unnamed]), are_simulated=True)
+    links = inner_failures(recording, pl.concat([near, unnamed]))
     if len(sessions):
         calls, links = _with_calls_of_sessions(recording, calls, links, sessions)
     origins = interrupted_calls(recording, calls, links)
@@ -277,7 +285,7 @@ def _with_calls_of_sessions(
     inside = calls_with_ids(recording, own_ids).select(calls.columns) if len(own_ids) else calls
     added = inside.join(calls, on="sequence", how="anti")
     calls = pl.concat([calls, added])
-    known = [links, inner_failures(added, are_simulated=True)]
+    known = [links, inner_failures(recording, added)]
     return calls, pl.concat(
         [*known, handovers.of_sessions(recording, calls, sessions)], how="diagonal"
     )
@@ -290,14 +298,14 @@ def _without_relays(calls: pl.DataFrame, links: pl.DataFrame) -> pl.DataFrame:
     is_unknown = pl.col("sequence").is_in(
         links.filter(pl.col("inner").is_null())["sequence"].implode()
     )
-    is_relay = pl.col("sequence").is_in(relays.implode())
+    is_no_origin = pl.col("sequence").is_in(relays.implode())
     was_cut_short = pl.col("error") == DeadlinePassed.__name__
     callers = responsible_callers(calls, relays)
     return failed.join(callers, on="sequence", how="left", suffix="_of_caller").select(
         "sequence",
-        service=pl.when(is_relay).then("service_of_caller").when(~is_unknown).then("service"),
-        error=pl.coalesce(pl.when(is_relay, was_cut_short).then("error_of_caller"), "error"),
-        is_replaced=is_relay | is_unknown | pl.col("is_replaced"),
+        service=pl.when(is_no_origin).then("service_of_caller").when(~is_unknown).then("service"),
+        error=pl.coalesce(pl.when(is_no_origin, was_cut_short).then("error_of_caller"), "error"),
+        is_replaced=is_no_origin | is_unknown | pl.col("is_replaced"),
     )
 
 

@@ -12,10 +12,11 @@ from typing import TYPE_CHECKING, Final
 import numpy as np
 import polars as pl
 
-from foundation_lab.recording.call_roles import call_parts, has_role
+from foundation_lab.recording.call_roles import call_parts, has_role, starts_of_attempts
 from foundation_lab.recording.calls import ROOT_COLUMNS, calls_of
 from foundation_lab.recording.traces.trees import NO_ROW, Numbers, codes_of
 from foundation_lab.telemetry import events
+from foundation_lab.telemetry.pattern import StoredName
 
 if TYPE_CHECKING:
     from foundation_lab.recording.events import Events
@@ -113,14 +114,13 @@ def _join_delays(calls: pl.DataFrame, is_delay: pl.Expr) -> pl.DataFrame:
 def _join_attempts(recording: Events, calls: pl.DataFrame) -> pl.DataFrame:
     """Merge the attempts of each retried or hedged call, and drop calls still in flight."""
     columns = ["sequence", "service_id", "attempt"]
-    starts = pl.concat(
-        recording.frame(event, columns)
-        for event in (events.retry.AttemptStart, events.hedge.Started)
-    )
     planned = recording.frame(events.retry.Backoff, columns).with_columns(pl.col("attempt") + 1)
+    repeating = starts_of_attempts(recording)
+    begun = (recording.frame(StoredName(event), columns) for event in repeating)
+    starts = pl.concat([planned.clear(), *begun], how="vertical_relaxed")
     if planned.is_empty() and not (starts["attempt"] > 1).any():
         return calls
-    kinds = [events.retry.CALLS.name, events.hedge.CALLS.name]
+    kinds = [kind.name for kind in repeating.values()]
     ends = calls.filter(pl.col("kind").is_in(kinds), pl.col("attempt").is_not_null())
     ends = ends.select("sequence", "parent", service_id="service", bracket=1)
     steps = pl.concat(

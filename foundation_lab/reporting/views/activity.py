@@ -14,7 +14,7 @@ from foundation_lab.analytics.overview.levels import capacities
 from foundation_lab.analytics.streams.ledger import items_of
 from foundation_lab.analytics.usage.reading import Usage, is_too_large
 from foundation_lab.measures.items import Items, State
-from foundation_lab.recording.call_roles import kinds_with_role
+from foundation_lab.recording.call_roles import kinds_with_role, resource_kinds
 from foundation_lab.recording.spans import breaker_spans
 from foundation_lab.recording.storage.row_numbers import codes_among
 from foundation_lab.recording.unfinished_calls import with_unfinished_calls
@@ -32,9 +32,6 @@ if TYPE_CHECKING:
 
 _MOST_COUNTED: Final = 500
 """The largest number of services that are examined; those with the most calls."""
-
-_RESOURCE_KINDS: Final = {"connection": "pool", "queue": "consumers"}
-"""The kinds of call whose resources have another kind."""
 
 _LEVELS: Final = ("mean_level", "mean_queue")
 
@@ -306,7 +303,8 @@ def _in_progress(
 
 def _add_slots(recording: Recording, services: list[Service], windows: Windows) -> None:
     """Divide the calls of each resource into busy and waiting ones, as `resource_usage` does."""
-    by_key = {(each.name, _RESOURCE_KINDS.get(each.kind, each.kind)): each for each in services}
+    slots = {kind.name: name for name, kind in resource_kinds("wrapper", "gate", "queue").items()}
+    by_key = {(each.name, slots.get(each.kind, each.kind)): each for each in services}
     usage = Usage.of(recording)
     resources = usage.history.resources
     if not resources:

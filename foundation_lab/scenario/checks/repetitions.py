@@ -31,9 +31,6 @@ LATE_ATTEMPTS = range(900, 1000)
 TINY_PAUSE = 1e-5
 """Seconds below which a pause is shorter than any round trip, so it cannot be meant to wait."""
 
-REFUSING = {"adaptive_limiter", "bulkhead", "circuit_breaker", "load_shedder", "rate_limiter"}
-"""Kinds of services that refuse calls at once in normal operation, for an unknown time."""
-
 
 class Repetitions(NamedTuple):
     """How often one part of a scenario repeats a call up to the horizon.
@@ -123,7 +120,7 @@ def _deliveries(
     if always_times_out or all(getattr(host, "error_rate", 0) == 1 for host in hosts):
         expected += in_a_period(scenario.horizon, min(timeout, work))
     possible = _rounds(lifetime, pause, queue.max_deliveries)
-    if pause < TINY_PAUSE and any(each.tag() in REFUSING for each in policies):
+    if pause < TINY_PAUSE and any("refuses" in each.traits for each in policies):
         possible = max(possible, in_a_period(scenario.horizon, 0.0))
     return Repetitions(f"services.{consumer.queue}.retry_delay", expected, possible, DELIVERIES)
 

@@ -14,6 +14,7 @@ from foundation_lab.scenario.checks.load_steps import power
 from foundation_lab.scenario.checks.volume import LARGE, call_rates, volumes
 from foundation_lab.scenario.schema.distributions import distribution
 from foundation_lab.scenario.sections.faults import LoadStepSpec, OnEventSpec
+from foundation_lab.scenario.services import kinds_with
 from foundation_lab.scenario.services.message_loops import message_loop
 from foundation_lab.scenario.services.server import with_endpoints
 from foundation_lab.scenario.services.steps import own_seconds
@@ -30,8 +31,6 @@ if TYPE_CHECKING:
 
 INTENDED_OVERLOAD = 10
 """Multiple of the capacity below which an overload counts as intended if something limits it."""
-
-LIMITERS = {"adaptive_limiter", "bulkhead", "client_rate_limiter", "load_shedder", "rate_limiter"}
 
 
 def scenario_warnings(scenario: Scenario) -> Iterator[str]:
@@ -124,7 +123,7 @@ def _of_caches(scenario: Scenario) -> Iterator[str]:
 
 
 def _of_overload(scenario: Scenario, services: Targets) -> Iterator[str]:
-    visits = CallGraph(services, without={"cache", *LIMITERS}).visits
+    visits = CallGraph(services, without={"cache", *kinds_with("limits")}).visits
     offered: dict[str, float] = defaultdict(float)
     limited, cached = set(), set()
     for workload in scenario.workloads.values():
@@ -133,7 +132,7 @@ def _of_overload(scenario: Scenario, services: Targets) -> Iterator[str]:
         for call, rate in _calls(scenario, workload):
             end, passing = call[-1], rate
             for service in (services[name] for name in call):
-                if service.tag() in LIMITERS or getattr(service, "queue_limit", None) is not None:
+                if "limits" in service.traits or getattr(service, "queue_limit", None) is not None:
                     limited.add(end)
                 if service.tag() != "cache":
                     continue

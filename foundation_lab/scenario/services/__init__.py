@@ -39,6 +39,7 @@ from foundation_lab.scenario.services.server import ServerSpec
 from foundation_lab.scenario.services.service import ServiceSection, section_of
 from foundation_lab.scenario.services.supervisor import SupervisorSpec
 from foundation_lab.services.catalogue import built_in_services
+from foundation_lab.services.service import Trait
 
 _WRITTEN: tuple[type[ServiceSection], ...] = (
     BackendSpec,
@@ -89,3 +90,8 @@ if TYPE_CHECKING:
     ServiceSpec: TypeAlias = ServiceSection
 else:
     ServiceSpec = by_kind(KINDS.values())
+
+
+def kinds_with(trait: Trait) -> list[str]:
+    """Return the kinds of service that declare a trait, in alphabetical order."""
+    return sorted(kind for kind, section in KINDS.items() if trait in section.traits)

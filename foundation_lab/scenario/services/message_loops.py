@@ -7,9 +7,6 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from foundation_lab.scenario.services.server import endpoint_calls
 from foundation_lab.scenario.services.service import ServiceSection
 
-SLOWING = {"cache", "client_rate_limiter", "connection_manager", "network_link", "rate_limiter"}
-"""Kinds of services that can delay or end a loop of messages."""
-
 
 def message_loop(consumer: str, services: Mapping[str, ServiceSection]) -> list[str]:
     """Return the services on the shortest path from a consumer back to it; empty without a loop.
@@ -42,7 +39,7 @@ def is_endless(loop: list[str], services: Mapping[str, ServiceSection]) -> bool:
         and services[name].call[-1] == queue
         and set(_consumers(queue, services)) <= set(consumers)
         and services[queue].tag() == "queue"
-        and SLOWING.isdisjoint(services[each].tag() for each in services[name].call)
+        and not any("slows" in services[each].traits for each in services[name].call)
         for name, queue in zip(consumers, loop[1::2], strict=True)
     )
 

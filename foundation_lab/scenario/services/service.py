@@ -12,7 +12,7 @@ from pydantic import Field
 
 from foundation_lab import errors
 from foundation_lab.scenario.schema.derived import Derived, register_type
-from foundation_lab.services.service import Service
+from foundation_lab.services.service import Service, Trait
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
@@ -99,6 +99,7 @@ class ServiceSection(Derived):
     call_position: ClassVar[CallPosition] = CallPosition.OUTSIDE
     accepted_properties: ClassVar[tuple[str, ...]] = ()
     """Properties of a request that the service accepts as arguments."""
+    traits: ClassVar[tuple[Trait, ...]] = ()
     references: ClassVar[Mapping[str, Reference]] = {}
     """Keys whose value is the name of another service, or contains such names."""
 
@@ -112,6 +113,7 @@ class ServiceSection(Derived):
                 message = f"{of.__name__}.kind must be the class name in snake_case."
                 raise TypeError(message)
             cls.__annotations__ = {"kind": Literal[of.kind], **get_annotations(cls)}
+            cls.traits = of._traits
             method = getattr(of, "request", None) or getattr(of, "call", None)
             if method is not None:
                 cls.call_position = (

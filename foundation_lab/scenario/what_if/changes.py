@@ -17,6 +17,7 @@ from pydantic import ValidationError
 from foundation_lab.errors import InvalidFile
 from foundation_lab.scenario.documents.diagnostics import Place, Problem, unknown
 from foundation_lab.scenario.recorded import requests_in
+from foundation_lab.scenario.services import kinds_with
 from foundation_lab.scenario.services.server import endpoint_calls, with_endpoints
 from foundation_lab.scenario.services.steps import CallSite
 from foundation_lab.scenario.what_if.recorded_calls import (
@@ -32,9 +33,6 @@ if TYPE_CHECKING:
     from foundation_lab.scenario.documents.diagnostics import DataPath
     from foundation_lab.scenario.model import Scenario
     from foundation_lab.scenario.what_if.recorded_calls import Endpoints
-
-_REPEATING: Final = {"retry", "hedge"}
-"""The kinds that make several attempts; a time limit around one is not that of an attempt."""
 
 
 def with_what_ifs(
@@ -197,7 +195,7 @@ class _Draft:
             kind = self.data["services"][names[place]]["kind"]
             if kind == "timeout":
                 return place
-            if kind in _REPEATING:
+            if kind in kinds_with("repeats"):
                 break
         return None
 

@@ -44,7 +44,8 @@ if TYPE_CHECKING:
 class _RequestState:
     """The current stage of a request and the seconds spent in each stage."""
 
-    def __init__(self) -> None:
+    def __init__(self, event: int) -> None:
+        self.event = event  # the last one before the request
         self.stage = "ready"
         self.spent = {"ready": 0.0, "cpu": 0.0, "io": 0.0}
 
@@ -120,13 +121,12 @@ class EventLoop(Responder):
         self.impairments = Impairments(self.possible_faults)
         self._slots = Slots(sim, workers, f"a worker of event loop {name!r}")
         self._usage = UsageLog(sim, "event_loop", name, workers, has_events=False)
-        self._burst_starts: list[float] = []
         self._draws = {what: sim.stream(f"event_loop.{name}.{what}") for what in ("cpu", "io")}
         self._choices = sim.stream(f"event_loop.{name}.steps")
         self._errors = sim.stream(f"event_loop.{name}.errors")
         self._in_flight: dict[Process, None] = {}
-        self._ready: dict[Waiter, float] = {}
-        self._computing = 0
+        self._ready: dict[Waiter, tuple[float, int]] = {}  # with its arrival and event
+        self._computing: list[tuple[int, float]] = []  # the event and start of each burst
         self._abandoned_bursts: dict[Timer, float] = {}  # with the start of each
         self._crashes = 0
         super().__init__(sim, name, health_interval=health_interval)
@@ -148,7 +148,7 @@ class EventLoop(Responder):
         sim = self.sim
         process = sim.running_process(f"a request to event loop {self.name!r}")
         parts = self._parts(steps)
-        state, arrived = _RequestState(), sim.now
+        state, arrived = _RequestState(process.cause), sim.now
         outcome = None
         self._in_flight[process] = None
         try:
@@ -186,7 +186,7 @@ class EventLoop(Responder):
     @property
     def lag(self) -> float:
         """Seconds that the next computation has waited for a thread; 0 if none is waiting."""
-        return self.sim.now - next(iter(self._ready.values()), self.sim.now)
+        return self.sim.now - next((arrival for arrival, _ in self._ready.values()), self.sim.now)
 
     def health(self) -> Health:
         """Return unhealthy if down, degraded if a fault is active or `lag` is at the threshold."""
@@ -202,12 +202,13 @@ class EventLoop(Responder):
     def violations(self) -> list[str]:
         """Return a message for each invariant that does not hold."""
         broken = self._slots.violations()
-        computing = self._computing + len(self._abandoned_bursts)
+        computing = len(self._computing) + len(self._abandoned_bursts)
         if not computing <= self._slots.used:
             broken.append(f"{computing} bursts on {self._slots.used} workers")
-        if self._computing + self.ready > self.in_flight:
+        if len(self._computing) + self.ready > self.in_flight:
             broken.append(
-                f"{self._computing} compute and {self.ready} are ready of {self.in_flight} requests"
+                f"{len(self._computing)} compute and {self.ready} are ready of "
+                f"{self.in_flight} requests"
             )
         return broken
 
@@ -219,7 +220,9 @@ class EventLoop(Responder):
     # -- private -------------------------------------------------------------------------------
 
     def _resource_facts(self) -> list[ResourceFacts]:
-        return [self._usage.facts(waiting=self._ready.values(), holding=self._burst_starts)]
+        ready = [(event, arrival, None) for arrival, event in self._ready.values()]
+        abandoned = self._abandoned_bursts.values()
+        return [self._usage.facts(requests=ready, served=self._computing, holding=abandoned)]
 
     def _admit(self) -> None:
         refusal: ServiceError | None = None
@@ -243,7 +246,7 @@ class EventLoop(Responder):
         computes = isinstance(part, Cpu)
         if computes:
             state.stage = "ready"
-            lag = yield from self._acquire_worker()
+            lag = yield from self._acquire_worker(state.event)
             state.spent["ready"] += lag
             if lasts(lag, self.lag_threshold, self.sim.now):
                 self._emit(events.event_loop.Lagged(self.name, lag, self.ready))
@@ -252,16 +255,16 @@ class EventLoop(Responder):
         seconds *= self.impairments.slowdown
         try:
             if computes:
-                yield from self._compute(seconds)
+                yield from self._compute(seconds, state.event)
             else:
                 yield seconds
         finally:
             state.spent[part.stage] += self.sim.now - began
 
-    def _acquire_worker(self) -> Generator[Any, Any, float]:
+    def _acquire_worker(self, event: int) -> Generator[Any, Any, float]:
         arrival, waiter = self.sim.now, self._slots.claim()
         if waiter is not None:
-            self._ready[waiter] = arrival
+            self._ready[waiter] = arrival, event
             try:
                 yield from self._slots.wait(waiter)
             except BaseException:
@@ -272,21 +275,19 @@ class EventLoop(Responder):
         self._usage.add(GRANTED, arrival, self.sim.now)
         return self.sim.now - arrival
 
-    def _compute(self, seconds: float) -> Generator[Any, Any, None]:
+    def _compute(self, seconds: float, event: int) -> Generator[Any, Any, None]:
         began, end, crashes = self.sim.now, self.sim.now + seconds, self._crashes
-        self._burst_starts.append(began)
-        self._computing += 1
+        self._computing.append(burst := (event, began))
         try:
             yield seconds
         finally:
-            self._computing -= 1
+            self._computing.remove(burst)
             if reached(end, self.sim.now) or crashes != self._crashes:
                 self._release_worker(began)
             else:
                 self._finish_abandoned_burst(began, end)
 
     def _release_worker(self, began: float) -> None:
-        self._burst_starts.remove(began)
         self._usage.add(HOLDING, began, self.sim.now)
         self._slots.release()
 

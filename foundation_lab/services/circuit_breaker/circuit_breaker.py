@@ -122,6 +122,7 @@ class CircuitBreaker(CountingService):
     """
 
     kind: ClassVar[str] = "circuit_breaker"
+    _traits = ("refuses",)
     _runs_in_caller: ClassVar[bool] = True
     CallStart = events.circuit_breaker.CallStart
     CallSuccess = events.circuit_breaker.CallSuccess

@@ -72,6 +72,7 @@ class AdaptiveLimiter(CallLimiter):
     """
 
     kind: ClassVar[str] = "adaptive_limiter"
+    _traits = ("holds", "limits", "refuses")
     _runs_in_caller: ClassVar[bool] = True
     refusal: ClassVar[type[Rejected]] = LimitReached
     Permitted = events.adaptive_limit.Permitted

@@ -147,6 +147,7 @@ class Bulkhead(CallLimiter):
     """
 
     kind: ClassVar[str] = "bulkhead"
+    _traits = ("holds", "limits", "refuses")
     _runs_in_caller: ClassVar[bool] = True
     refusal: ClassVar[type[Rejected]] = BulkheadFull
     Permitted = events.bulkhead.Permitted

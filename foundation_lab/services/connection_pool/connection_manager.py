@@ -162,6 +162,7 @@ class ConnectionManager(Service):
     """
 
     kind: ClassVar[str] = "connection_manager"
+    _traits = ("holds", "slows")
     PoolCreated = events.connection.PoolCreated
     ConnectionAcquired = events.connection.ConnectionAcquired
     ConnectionReleased = events.connection.ConnectionReleased

@@ -8,7 +8,6 @@ from inspect import getattr_static, iscoroutinefunction, isfunction, isgenerator
 from typing import Any, Final
 
 from foundation_lab._user_code.bytecode import with_inner_code
-from foundation_lab._user_code.own_code import PRODUCT
 from foundation_lab.simulation.invocation import invoke
 from foundation_lab.simulation.kernel.process import Process
 
@@ -16,11 +15,6 @@ Method = Callable[..., Any]
 
 USUAL_CALLS: Final = ("request", "call")
 """The names of the methods through which the built-in services are called."""
-
-
-def is_built_in(cls: type) -> bool:
-    """Return whether a class belongs to this package."""
-    return cls.__module__.startswith(f"{PRODUCT}.")
 
 
 def methods_of(cls: type) -> dict[str, Method]:

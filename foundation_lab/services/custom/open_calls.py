@@ -112,7 +112,7 @@ class OpenCalls:
             ServiceDown: The service is down, or went down.
         """
         sim, service, impairments = self.sim, self._service, self.impairments
-        began, outcome, error = sim._now, "ok", None
+        began = sim._now
         try:
             if self._records:
                 self._starts(service.name, operation)
@@ -147,11 +147,14 @@ class OpenCalls:
             if impairments.active:
                 yield from service._record_transit(impairments.answer())
         except BaseException as raised:
-            outcome, error = sim.outcome_of(raised), error_name(raised)
-            raise
-        finally:
             if self._records:
+                outcome, error = sim.outcome_of(raised), error_name(raised)
                 self._finishes(service.name, operation, outcome, error, sim._now - began)
+            if isinstance(raised, Exception):
+                sim._origins.note(service, raised, wraps=operation == "call")
+            raise
+        if self._records:
+            self._finishes(service.name, operation, "ok", None, sim._now - began)
         return result
 
     def failure(self, error: BaseException | None) -> Exception | None:

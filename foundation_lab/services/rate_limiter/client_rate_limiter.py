@@ -77,6 +77,7 @@ class ClientRateLimiter(Service):
     """
 
     kind: ClassVar[str] = "client_rate_limiter"
+    _traits = ("limits", "slows")
     _runs_in_caller: ClassVar[bool] = True
     Permitted = events.client_rate.Permitted
     Throttled = events.client_rate.Throttled

@@ -84,6 +84,7 @@ class RateLimiter(Service):
     """
 
     kind: ClassVar[str] = "rate_limiter"
+    _traits = ("limits", "refuses", "slows")
     _runs_in_caller: ClassVar[bool] = True
     CallStarted = events.rate_limiter.Started
     Finished = events.rate_limiter.Finished

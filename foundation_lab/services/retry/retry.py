@@ -102,6 +102,7 @@ class Retry(CountingService):
     """
 
     kind: ClassVar[str] = "retry"
+    _traits = ("repeats",)
     _runs_in_caller: ClassVar[bool] = True
     AttemptStart = events.retry.AttemptStart
     AttemptSuccess = events.retry.AttemptSuccess

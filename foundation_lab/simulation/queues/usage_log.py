@@ -139,6 +139,7 @@ class UsageLog:
         *,
         waiting: Iterable[float] = (),
         holding: Iterable[float] = (),
+        served: Iterable[tuple[int, float]] = (),
         others: Iterable[Span] = (),
         requests: Iterable[tuple[int, float, float | None]] = (),
         buffered: Iterable[float] = (),
@@ -149,6 +150,7 @@ class UsageLog:
         Args:
             waiting: The arrival of each request in the queue.
             holding: The time at which each slot in use was taken.
+            served: Further slots in use, each with the last event before its request.
             others: Further spans of the open requests.
             requests: Further open requests, which have no event of their own yet: the last event
                 before each, its arrival, and the time at which it got a slot, if it did.
@@ -158,6 +160,7 @@ class UsageLog:
         counts, seconds, open_spans = list(self._counts), list(self._seconds), array("d")
         spans = [(WAITING, start, math.inf, NO_EVENT) for start in waiting]
         spans += [(HOLDING, start, math.inf, NO_EVENT) for start in holding]
+        spans += [(HOLDING, start, math.inf, event) for event, start in served]
         spans += [(*span, NO_EVENT) for span in others]
         for event, arrived, began in requests:
             if began is None:

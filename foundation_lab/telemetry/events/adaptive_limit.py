@@ -15,7 +15,7 @@ from foundation_lab.telemetry.event import (
     Seconds,
 )
 
-CALLS: Final = CallKind("adaptive_limit", "wrapper")
+CALLS: Final = CallKind("adaptive_limit", "wrapper", resource="adaptive_limiter")
 
 Refusal = Annotated[str, Metadata(("limit", "timeout", "down"))]
 

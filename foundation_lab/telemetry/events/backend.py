@@ -16,7 +16,7 @@ from foundation_lab.telemetry.event import (
 )
 
 CALLS: Final = CallKind("backend", "server")
-TRANSITS: Final = CallKind("transit", "wrapper")
+TRANSITS: Final = CallKind("transit", "wrapper", delays=True)
 
 Stage = Annotated[str, Metadata(("waiting", "serving"))]
 

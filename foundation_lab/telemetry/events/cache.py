@@ -16,7 +16,7 @@ from foundation_lab.telemetry.event import (
     Seconds,
 )
 
-CALLS: Final = CallKind("cache", "wrapper")
+CALLS: Final = CallKind("cache", "wrapper", delays=True)
 
 Eviction = Annotated[str, Metadata(("expired", "invalidated", "flushed", "least_used"))]
 
@@ -25,7 +25,7 @@ class Hit(Event, frozen=True):
     """A cache hit on an entry `age` seconds old. If `negative` is true, it is a cached `error`."""
 
     event_name: ClassVar[str] = "foundation.cache.hit"
-    call_part: ClassVar = CALLS.whole(since=2)
+    call_part: ClassVar = CALLS.whole(passes_on=True, since=2)
 
     service_id: Label
     key: Label

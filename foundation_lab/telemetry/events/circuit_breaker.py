@@ -18,6 +18,7 @@ from foundation_lab.telemetry.event import (
 )
 
 CALLS: Final = CallKind("circuit_breaker", "wrapper")
+_FAILED: Final = CALLS.end(own_after=("foundation.circuit_breaker.call_timeout",))
 
 STATES = ("closed", "open", "half_open", "forced_open", "disabled", "metrics_only")
 State = Annotated[str, Metadata(STATES)]
@@ -48,7 +49,7 @@ class CallFailure(Event, frozen=True):
     """A call through a circuit breaker failed, and the failure was counted."""
 
     event_name: ClassVar[str] = "foundation.circuit_breaker.call_failure"
-    call_part: ClassVar = CALLS.end()
+    call_part: ClassVar = _FAILED
 
     service_id: Label
     error: Label
@@ -86,7 +87,7 @@ class CallIgnored(Event, frozen=True):
     """A call ended with an ignored error or a cancellation, which the breaker does not count."""
 
     event_name: ClassVar[str] = "foundation.circuit_breaker.call_ignored"
-    call_part: ClassVar = CALLS.end()
+    call_part: ClassVar = _FAILED
 
     service_id: Label
     error: Label

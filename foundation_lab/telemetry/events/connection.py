@@ -15,7 +15,7 @@ from foundation_lab.telemetry.event import (
     Seconds,
 )
 
-CALLS: Final = CallKind("connection", "gate")
+CALLS: Final = CallKind("connection", "gate", resource="pool")
 
 Opener = Annotated[str, Metadata(("caller", "pool"))]
 EVICTIONS = (

@@ -9,7 +9,7 @@ from foundation_lab.telemetry.event import Count, Event, Label, Metadata, Outcom
 
 Priority = Annotated[int, Metadata()]
 
-CALLS: Final = CallKind("load_shed", "wrapper")
+CALLS: Final = CallKind("load_shed", "wrapper", resource="load_shedder")
 
 
 class Admitted(Event, frozen=True):

@@ -7,7 +7,7 @@ from typing import Annotated, ClassVar, Final
 from foundation_lab.telemetry.call_parts import CallKind
 from foundation_lab.telemetry.event import Event, Label, Metadata, OptionalLabel, Outcome, Seconds
 
-CALLS: Final = CallKind("network_link", "wrapper")
+CALLS: Final = CallKind("network_link", "wrapper", delays=True)
 
 Direction = Annotated[str, Metadata(("request", "answer"))]
 
@@ -48,7 +48,9 @@ class Finished(Event, frozen=True):
     """A call over a link ended; `duration` includes both directions and the called service."""
 
     event_name: ClassVar[str] = "foundation.network_link.finished"
-    call_part: ClassVar = CALLS.end(since=2)
+    call_part: ClassVar = CALLS.end(
+        own_errors=("ConnectionLost", "ConnectionReset", "ServiceDown"), since=2
+    )
     added_in_revision: ClassVar[int] = 2
 
     service_id: Label

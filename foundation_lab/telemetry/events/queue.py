@@ -21,10 +21,10 @@ from foundation_lab.telemetry.event import (
     Seconds,
 )
 
-CALLS: Final = CallKind("queue", "queue")
+CALLS: Final = CallKind("queue", "queue", resource="consumers")
 """The publication of a message."""
 
-DELIVERIES: Final = CallKind("consumer", "consumer")
+DELIVERIES: Final = CallKind("consumer", "consumer", resource="consumers")
 """The way of a message from when it can be delivered to the answer of its consumer."""
 
 _OF_CONSUMER: Final = {"service": "consumer"}

@@ -14,7 +14,7 @@ from foundation_lab.telemetry.event import (
     Seconds,
 )
 
-CALLS: Final = CallKind("rate_limiter", "wrapper")
+CALLS: Final = CallKind("rate_limiter", "wrapper", delays=True)
 
 
 class Allowed(Event, frozen=True):
@@ -71,7 +71,7 @@ class Finished(Event, frozen=True):
     """A `call` or `acquire` ended; `duration` includes the wait and the called function."""
 
     event_name: ClassVar[str] = "foundation.rate_limiter.finished"
-    call_part: ClassVar = CALLS.end(since=2)
+    call_part: ClassVar = CALLS.end(own_after=(Started.event_name, Denied.event_name), since=2)
     added_in_revision: ClassVar[int] = 2
 
     service_id: Label

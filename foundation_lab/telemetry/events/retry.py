@@ -39,7 +39,7 @@ class AttemptFailure(Event, frozen=True):
     """An attempt failed with a retryable error."""
 
     event_name: ClassVar[str] = "foundation.retry.attempt_failure"
-    call_part: ClassVar = CALLS.end()
+    call_part: ClassVar = CALLS.end(own_errors=("TimedOut", "UnwantedResult"))
 
     service_id: Label
     attempt: Count
@@ -72,7 +72,7 @@ class IgnoredError(Event, frozen=True):
     """An attempt failed with an error that is not retried."""
 
     event_name: ClassVar[str] = "foundation.retry.ignored_error"
-    call_part: ClassVar = CALLS.end(since=1)
+    call_part: ClassVar = CALLS.end(own_errors=("TimedOut",), since=1)
 
     service_id: Label
     attempt: Count

@@ -9,6 +9,7 @@ from functools import partial
 from types import CellType, FunctionType, MethodType, ModuleType
 from typing import TYPE_CHECKING, Any, Final
 
+from foundation_lab._user_code.own_code import is_built_in
 from foundation_lab.services import Service
 from foundation_lab.simulation.ending.unstarted_calls import is_unstarted
 from foundation_lab.simulation.engine import Simulation
@@ -19,7 +20,7 @@ from foundation_lab.testing.following.application import Application
 from foundation_lab.testing.following.missed_events import Doubt, Evidence
 from foundation_lab.testing.following.real_time import real_time_of
 from foundation_lab.testing.following.run_until import is_of_a_suite
-from foundation_lab.testing.vacuity.subject import INTRODUCTIONS, is_of_this_package
+from foundation_lab.testing.vacuity.subject import INTRODUCTIONS
 from foundation_lab.testing.vacuity.vacuous import warn_of
 
 if TYPE_CHECKING:
@@ -258,6 +259,6 @@ def _references(thing: object) -> list[object]:
     if isinstance(thing, partial):
         return [thing.func, *thing.args]
     is_opaque = isinstance(thing, Service | Simulation | type | ModuleType)
-    if is_opaque or is_of_this_package(type(thing)):
+    if is_opaque or is_built_in(type(thing)):
         return []
     return list(getattr(thing, "__dict__", {}).values())

@@ -7,6 +7,7 @@ import math
 from functools import cache, cached_property
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar
 
+from foundation_lab._user_code.own_code import is_built_in
 from foundation_lab.recording.replay import records
 from foundation_lab.services import Backend, ResourceManager, Server
 from foundation_lab.services.catalogue import built_in_services
@@ -278,13 +279,8 @@ def subclasses(cls: type[T]) -> Iterator[type[T]]:
         yield from subclasses(derived)
 
 
-def is_of_this_package(thing: object) -> bool:
-    """Return whether this package defines a class or a function."""
-    return str(getattr(thing, "__module__", "")).startswith("foundation_lab.")
-
-
 def _families(cls: type | None, kind: str) -> frozenset[str] | None:
-    if cls is None or not is_of_this_package(cls):
+    if cls is None or not is_built_in(cls):
         return None
     return _offered(cls) | _FAMILIES_BY_KIND.get(kind, set())
 

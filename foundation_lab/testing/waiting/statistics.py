@@ -7,10 +7,10 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from foundation_lab._user_code.own_code import is_built_in
 from foundation_lab.errors import UnknownName
 from foundation_lab.recording.objectives.names import split, unit_of
 from foundation_lab.services.service import Service
-from foundation_lab.testing.vacuity.subject import is_of_this_package
 from foundation_lab.testing.waiting.service_waits import metrics_of
 
 if TYPE_CHECKING:
@@ -32,7 +32,7 @@ def refuse_statistic(sim: Simulation, name: str) -> None:
     whose = split(name)[0]
     owners = [component for (_, own_name), component in sim.components.items() if whose == own_name]
     reporters = (getattr(owner, "metrics", Service.metrics) for owner in owners)
-    if (owners or not whose) and all(map(is_of_this_package, reporters)):
+    if (owners or not whose) and all(map(is_built_in, reporters)):
         raise UnknownName(advice)
 
 

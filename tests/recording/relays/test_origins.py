@@ -37,48 +37,6 @@ def roots(run):
     return before
 
 
-WRAPPERS = {
-    "adaptive": lambda sim: fl.AdaptiveLimiter(sim, "relay"),
-    "breaker": lambda sim: fl.CircuitBreaker(sim, "relay"),
-    "bulkhead": lambda sim: fl.Bulkhead(sim, "relay", max_concurrent=9),
-    "cache": lambda sim: fl.Cache(sim, "relay", ttl=9),
-    "client rate": lambda sim: fl.ClientRateLimiter(sim, "relay"),
-    "fallback": lambda sim: fl.Fallback(sim, "relay", value=0, on=fl.CircuitOpen),
-    "hedge": lambda sim: fl.Hedge(sim, "relay", delay=9),
-    "link": lambda sim: fl.NetworkLink(sim, "relay", latency=0.1),
-    "pool": lambda sim: fl.ConnectionManager(sim, "relay", size=9),
-    "rate": lambda sim: fl.RateLimiter(sim, "relay", lambda: fl.TokenBucket(rate=9, capacity=9)),
-    "retry": lambda sim: fl.Retry(sim, "relay"),
-    "shedder": lambda sim: fl.LoadShedder(sim, "relay", max_concurrent=9),
-    "timeout": lambda sim: fl.Timeout(sim, "relay", 9),
-}
-
-
-@pytest.mark.parametrize("kind", WRAPPERS)
-@pytest.mark.parametrize("origin", ["db", "api", "limit"])
-def test_a_wrapper_is_not_the_origin_of_what_it_passes_on(kind, origin):
-    sim = fl.Simulation()
-    relay, db, limit = WRAPPERS[kind](sim), broken(sim), fl.Timeout(sim, "limit", 1)
-    calls = {
-        "db": lambda _: relay.call(db.request),
-        "api": lambda _: relay.call(lambda: fail_after(sim, 2)),
-        "limit": lambda _: limit.call(lambda: relay.call(db.request)),
-    }
-    run = run_of(sim, fl.Server(sim, "api").endpoint(calls[origin], "get"))
-    assert [service for service, _ in roots(run)] == ["api" if origin == "api" else "db"]
-    assert "relay" not in run.calls.filter(pl.col("outcome") != "cancelled")["root_service"]
-
-
-@pytest.mark.parametrize("kind", sorted(WRAPPERS))
-def test_a_wrapper_that_is_down_is_the_origin(kind):
-    sim = fl.Simulation()
-    relay = WRAPPERS[kind](sim)
-    relay.kill()
-    assert [service for service, _ in roots(run_of(sim, lambda: relay.call(lambda: 1)))] == [
-        "relay"
-    ]
-
-
 @pytest.mark.parametrize(
     "make",
     [

@@ -14,11 +14,10 @@ from typing import Any
 
 from foundation_lab import agents
 from foundation_lab.scenario.checks.fault_targets import class_supports
-from foundation_lab.scenario.checks.references import HOLDABLE
 from foundation_lab.scenario.model import Scenario
 from foundation_lab.scenario.schema.section import LENGTH_OF_TIME
 from foundation_lab.scenario.sections import fault_kinds
-from foundation_lab.scenario.services import KINDS
+from foundation_lab.scenario.services import KINDS, kinds_with
 from foundation_lab.scenario.services.service import CallPosition
 from foundation_lab.scenario.services.steps import ACTIONS
 
@@ -132,7 +131,8 @@ class _Generator:
         given = dict.fromkeys([*ACTIONS, "correlation", "hold", "handover"]) | {key: actions[key]}
         if key == "steps":
             given["handover"] = self.pick([None, "10ms"])
-            given["hold"] = self.pick(["own", *(n for kind in HOLDABLE for n in self.named(kind))])
+            holdable = (name for kind in kinds_with("holds") for name in self.named(kind))
+            given["hold"] = self.pick(["own", *holdable])
         step = self.section("EndpointStep", **given)
         return self.pick([step, [self.steps(0), step]])
 

@@ -285,7 +285,7 @@ def test_every_request_leaves_once_and_the_loop_is_idle_at_the_end(
 def test_invariants_detect_a_computation_without_a_worker() -> None:
     sim = Simulation(seed=15)
     loop = EventLoop(sim, "node", steps=[Cpu(1)])
-    loop._computing = 1
+    loop._computing = [(0, 0)]
     assert loop.violations() == [
         "1 bursts on 0 workers",
         "1 compute and 0 are ready of 0 requests",

@@ -23,6 +23,7 @@ from foundation_lab.analytics.analyses.breakdown.tree import Tree
 from foundation_lab.analytics.calls.call_trees import end_order, path_steps
 from foundation_lab.analytics.calls.groups import balancers
 from foundation_lab.measures.items import ROUNDING
+from foundation_lab.recording.call_roles import leaf_kinds
 from foundation_lab.recording.entities.steps import STEP_SCHEMA
 from foundation_lab.recording.work.custom_services import undeclared_services
 from foundation_lab.telemetry.resource_facts import has_unobserved
@@ -53,7 +54,7 @@ def _steps(recording: Events, journeys: pl.DataFrame, tree: Tree, paths: _Paths)
     `sequence` is that of its node, and `doubt` is null unless its phase is uncertain; see `doubts`.
     The replicas behind a load balancer count as one stage, as in the service map.
     """
-    undeclared = undeclared_services(recording)
+    undeclared, leaves = undeclared_services(recording), leaf_kinds(recording, "server")
     may_hide_waits = has_unobserved(recording.facts.resources)
 
     def stage(step: Node) -> object:
@@ -62,7 +63,7 @@ def _steps(recording: Events, journeys: pl.DataFrame, tree: Tree, paths: _Paths)
         return step["stage"] if is_own else step.get("shown_as", step["stage"])
 
     def doubt(step: Node) -> object:
-        if may_hide_waits and not step["is_waiting"] and step.get("kind") != "backend":
+        if may_hide_waits and not step["is_waiting"] and step.get("kind") not in leaves:
             return doubts.UNOBSERVED_RESOURCE
         is_undeclared = step["stage"] in undeclared and not step["is_waiting"]
         return doubts.UNDECLARED_JOBS if is_undeclared else step.get("doubt")
