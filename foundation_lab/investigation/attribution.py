@@ -30,6 +30,7 @@ from foundation_lab.investigation.z_scores import (
 )
 from foundation_lab.recording.traces.agents import MODEL
 from foundation_lab.recording.traces.call_table import IS_SPAN
+from foundation_lab.recording.unknown_outcomes import HAS_FAILED
 from foundation_lab.units.formatting import duration_text, share_text
 
 if TYPE_CHECKING:
@@ -342,7 +343,7 @@ def _failed_calls(calls: pl.DataFrame) -> pl.DataFrame:
     failed = pl.col("failed")
     callee = pl.when(failed).then("callee")  # a call that failed on its way to the service
     is_model = (IS_ENTRY & (pl.col("kind") == MODEL)).any()
-    is_answered = (IS_ENTRY & (pl.col("outcome") == "ok")).any()
+    is_answered = (IS_ENTRY & ~HAS_FAILED).any()
     visits = calls.group_by(
         "is_during",
         called=pl.coalesce(callee, "service"),

@@ -24,6 +24,7 @@ from foundation_lab.investigation.timeline import INCIDENTS
 from foundation_lab.investigation.verdict import with_sole_cause
 from foundation_lab.recording.calls import imported_calls
 from foundation_lab.recording.events import Events
+from foundation_lab.recording.unknown_outcomes import HAS_FAILED
 from foundation_lab.recording.work.kinds import MESSAGES, work_named
 from foundation_lab.units.formatting import duration_text
 
@@ -133,7 +134,7 @@ def _describe_incidents(
         for start, end in incidents.select("start", "end").rows()
     ]
     usual = messages.filter(~pl.any_horizontal(False, *insides))  # noqa: FBT003  (a literal)
-    limit = usual.filter(outcome="ok")["duration"].quantile(0.95)
+    limit = usual.filter(~HAS_FAILED)["duration"].quantile(0.95)
     if len(usual) < _FEWEST or limit is None:
         return
     for inside, confidence in zip(insides, incidents["confidence"], strict=True):

@@ -37,6 +37,7 @@ from foundation_lab.recording.schema import SAMPLE
 from foundation_lab.recording.traces.attributes import with_routes
 from foundation_lab.recording.traces.call_table import placed_calls, working_calls
 from foundation_lab.recording.traces.missing_spans import list_fragments
+from foundation_lab.recording.unknown_outcomes import HAS_FAILED
 
 _TIMES_AS_LONG: Final = 3
 """An incident is compared with so many times its length on each side."""
@@ -125,7 +126,7 @@ class Inquiry:
         if self.table.step or calls.is_empty():  # successive samples are alike without any queue
             return False
         correlation = rank_autocorrelation(pl.col("duration"), pl.col("start"))
-        return bool(calls.filter(outcome="ok").select(correlation).item() >= QUEUEING)
+        return bool(calls.filter(~HAS_FAILED).select(correlation).item() >= QUEUEING)
 
     @property
     def _has_inner_calls(self) -> bool:

@@ -21,6 +21,7 @@ from foundation_lab.investigation.shapes import ENDPOINT, FEWEST_VISITS
 from foundation_lab.investigation.traces import IS_ENTRY
 from foundation_lab.investigation.z_scores import least_score, score_of_means
 from foundation_lab.recording.traces.call_table import IS_SPAN
+from foundation_lab.recording.unknown_outcomes import HAS_FAILED
 from foundation_lab.units.formatting import duration_text, share_text
 
 NOTICEABLE: Final = 0.3
@@ -189,7 +190,7 @@ class Load:
             callee=pl.coalesce("callee", "service"),
             held=pl.col("duration") - 2 * pl.col("inbound"),
             is_message=pl.col("kind").is_in(["producer", "consumer"]),
-            has_failed=pl.col("outcome") != "ok",
+            has_failed=HAS_FAILED,
         )
         return made.join(self._visits.drop("duration"), on="visit").sort("visit", "start", "callee")
 

@@ -8,6 +8,7 @@ import polars as pl
 
 from foundation_lab.recording.traces.call_table import IS_SPAN
 from foundation_lab.recording.traces.trees import NO_ROW, Trees, find_parents, or_null
+from foundation_lab.recording.unknown_outcomes import HAS_FAILED
 
 IS_WAIT: Final = pl.col("is_wait")
 """Whether a result of `annotate_calls` is a wait, such as for a connection of a pool."""
@@ -75,7 +76,7 @@ def annotate_calls(calls: pl.DataFrame) -> pl.DataFrame:
     request = or_null(Trees(parents).roots())
     within = rows.select(pl.when(is_inside).then(above).cast(pl.Int64).fill_null(NO_ROW))
     backlog = pl.when(kind="consumer").then("wait").fill_null(0)
-    is_answered = is_remote & (outcome == "ok") & (pl.col("inner_kind") == "server")
+    is_answered = is_remote & ~HAS_FAILED & (pl.col("inner_kind") == "server")
     way_back = (pl.col("time") - pl.col("inner_end")).clip(0)
     placed = (
         rows.select(
@@ -90,7 +91,7 @@ def annotate_calls(calls: pl.DataFrame) -> pl.DataFrame:
             outbound=pl.when(is_remote).then(pl.col("inner_start") - pl.col("start")).fill_null(0),
             inbound=pl.when(is_answered).then(way_back).fill_null(0),
             is_answer=is_remote.gather(above).fill_null(value=False),
-            failed=~outcome.is_in(["ok", "cancelled"])
+            failed=(HAS_FAILED & outcome.ne_missing("cancelled"))
             & ~passes_failure_on.fill_null(value=False)
             & ~((outcome == "timeout") & pl.col("inner").is_not_null()),
             is_wait=pl.col("wait").is_not_null() & ~IS_SPAN,
@@ -130,7 +131,7 @@ def _with_unanswered(calls: pl.DataFrame) -> pl.DataFrame:
     """Add `unanswered`, or the `callee` that usually answers a failed call."""
     if not (calls["failed"].any() and calls["has_inner"].any()):
         return calls.with_columns(unanswered=pl.lit(value=False))
-    keys, is_ok = ["service", "kind", "operation", "peer"], pl.col("outcome") == "ok"
+    keys, is_ok = ["service", "kind", "operation", "peer"], ~HAS_FAILED
     unanswered = (
         pl.col("failed")
         & (pl.col("kind") == "client")

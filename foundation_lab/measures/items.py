@@ -96,7 +96,7 @@ class Items:
         """Return finished calls or other work, given their end `time`, `duration` and `outcome`."""
         duration = rows["duration"].cast(float).to_numpy()
         start = rows["time"].to_numpy() - np.nan_to_num(duration, posinf=0)
-        is_failed = rows["outcome"].cast(str).ne_missing("ok").to_numpy()
+        is_failed = (rows["outcome"].cast(str) != "ok").fill_null(value=False).to_numpy()
         return cls.finished(start.round(DECIMALS), duration, is_failed)
 
     def __getstate__(self) -> dict[str, Any]:

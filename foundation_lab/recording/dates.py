@@ -57,7 +57,7 @@ def indexed(calls: pl.DataFrame, recording: Events) -> pd.DataFrame:
     ]
     start = None if clock.start is None else dates(pl.Series([0.0]), clock).item().isoformat()
     facts = recording.facts
-    source = dataframes.Source(start, since, until, facts.sample_rate, bool(facts.unknown_outcomes))
+    source = dataframes.Source(start, since, until, facts.sample_rate)
     return dataframes.indexed_by_time(calls.with_columns(times), source)
 
 

@@ -15,6 +15,7 @@ from foundation_lab.output.reservation import reserved
 from foundation_lab.recording import dataframes, overview
 from foundation_lab.recording.absent_events import NoRows, absent_columns, warn_if_misnamed
 from foundation_lab.recording.calls import (
+    IMPORTED,
     ROOT_COLUMNS,
     calls_of,
     forget_compact_calls,
@@ -37,17 +38,18 @@ from foundation_lab.recording.storage.columns import kind_of
 from foundation_lab.recording.storage.digest import DERIVED, digest_of
 from foundation_lab.recording.storage.dtypes import KINDS, SPINE
 from foundation_lab.recording.storage.namesakes import merged
-from foundation_lab.recording.storage.numeric_texts import NumericText, WithNumbers
+from foundation_lab.recording.storage.numeric_texts import NumericText
 from foundation_lab.recording.storage.parquet_folder import (
     Integrity,
     versions,
     write_folder,
 )
-from foundation_lab.recording.storage.parts import FolderPart, MemoryPart, parts_of
+from foundation_lab.recording.storage.parts import ConvertedPart, FolderPart, MemoryPart, parts_of
 from foundation_lab.recording.time_arguments import reads_times, seconds_for
 from foundation_lab.recording.time_units import DURATIONS, marked_as_seconds
 from foundation_lab.recording.traces.attributes import with_attributes
 from foundation_lab.recording.traces.failures import with_root_errors, with_roots_of_requests
+from foundation_lab.recording.unknown_outcomes import WITHOUT_PLACEHOLDER, has_placeholders
 from foundation_lab.recording.work.declared.open_spans import open_requests_or_spans
 from foundation_lab.recording.work.elsewhere import warn_if_work_is_elsewhere
 from foundation_lab.recording.work.estimates import estimates_in
@@ -102,7 +104,7 @@ class Events:
         keep_alive: An object that must stay alive for as long as the parts are read.
     """
 
-    _shows_texts = False
+    _is_as_stored = False
 
     def __init__(
         self,
@@ -360,7 +362,8 @@ class Events:
           `foundation_lab.telemetry.CallKind` for how events declare calls.
         - `client`: the client that sent the request
         - `operation`: the server endpoint, resource or background operation
-        - `outcome`: ``ok``, ``error``, ``timeout``, ``rejected`` or ``cancelled``
+        - `outcome`: ``ok``, ``error``, ``timeout``, ``rejected`` or ``cancelled``, or null if a log
+          does not say
         - `error`: the error type
         - `attempt`: the attempt number within a retry or hedge
         - `correlation_id`: id of the request that the call belongs to
@@ -369,8 +372,6 @@ class Events:
           message.
         - `root_error`, `root_service`: origin of a failure, as in `requests`. These are null for
           imported calls, so use `requests` for imports.
-        - `is_outcome_known`: false, and present only for a log without statuses, whose ``ok`` is a
-          placeholder. Select it together with `outcome`, or analyses will count successes.
 
         Servers and backends are not the only components with calls:
 
@@ -395,7 +396,7 @@ class Events:
         calls = calls_of(self)
         if "root_error" not in calls:
             calls = with_root_errors(self, calls, calls)
-        return dataframes.with_facts_of(self, dataframes.with_outcome_mark(self, calls))
+        return dataframes.with_facts_of(self, calls)
 
     @property
     def _calls(self) -> pl.DataFrame | None:
@@ -594,7 +595,7 @@ class Events:
         """
         calls = self._calls
         if calls is None:
-            return dataframes.with_outcome_mark(self, lazy_calls_of(self))
+            return lazy_calls_of(self)
         return calls.lazy()
 
     @reads_times
@@ -906,7 +907,7 @@ class Events:
     @once_per_recording
     def _ended_requests(self) -> pl.DataFrame:
         """The rows of `_requests`, by which its unfinished work is judged."""
-        return dataframes.with_facts_of(self, dataframes.with_outcome_mark(self, requests_of(self)))
+        return dataframes.with_facts_of(self, requests_of(self))
 
     @property
     @once_per_run
@@ -995,13 +996,18 @@ class Events:
     def _parts_with(self, name: str) -> list[Part]:
         """Return the parts that have rows of an event, as its frames show them."""
         parts = [part for part in self._parts if name in part.tables]
-        if parts and (fields := self._numeric_texts(name)):
-            return [WithNumbers(part, fields) for part in parts]
-        return parts
+        if not parts or not self._may_be_converted(name):
+            return parts
+        fields = {key: each.expression(key) for key, each in self._numeric_texts(name).items()}
+        if self.facts.files:
+            fields["outcome"] = WITHOUT_PLACEHOLDER
+        if not fields:
+            return parts
+        return [ConvertedPart(part, fields) for part in parts]
 
     def _numeric_texts(self, name: str) -> dict[str, NumericText]:
         """Return the fields of a recorded event that hold `Decimal` or `timedelta` values."""
-        if not self._may_have_numeric_texts(name):
+        if self.facts.files or not self._may_be_converted(name):
             return {}
 
         def find() -> dict[str, NumericText]:
@@ -1017,17 +1023,22 @@ class Events:
         return remembered(self, (NumericText, name), find)
 
     def _as_stored(self, name: str) -> Events:
-        """Return the recording with the `_numeric_texts` of an event as their exact text."""
-        if name not in self._counts or not self._may_have_numeric_texts(name):
+        """Return the recording, with an event's numeric texts and placeholders left as they are."""
+        if name not in self._counts or not self._may_be_converted(name):
             return self
         stored = Events(self._parts, self.facts, keep_alive=self._keep_alive)
-        stored._integrity, stored._digest, stored._shows_texts = self._integrity, self._digest, True
+        stored._integrity, stored._digest = self._integrity, self._digest
+        stored._is_as_stored = True
         return stored
 
-    def _may_have_numeric_texts(self, name: str) -> bool:
-        if not self._tables[name].may_be_numeric or self.facts.files or self._shows_texts:
+    def _may_be_converted(self, name: str) -> bool:
+        """Return whether the frames of an event may differ from what is stored."""
+        if self._is_as_stored:
             return False
-        return not (name.startswith(f"{NAMESPACE}.") and name in catalogue)
+        if self.facts.files:
+            return name in IMPORTED and has_placeholders(self.facts)
+        is_built_in = name.startswith(f"{NAMESPACE}.") and name in catalogue
+        return bool(self._tables[name].may_be_numeric) and not is_built_in
 
     def _columns(self, name: str | None, wanted: Sequence[str] | None = None) -> pl.Schema:
         """Return the types of some or all columns of an event's frame, or of `events`."""

@@ -9,6 +9,7 @@ import polars as pl
 
 from foundation_lab.recording import dataframes
 from foundation_lab.recording.calls import requests_among
+from foundation_lab.recording.unknown_outcomes import without_old_mark
 from foundation_lab.tables.roles.log_columns import SAMPLE, LogColumns
 
 _OF_A_RUN: Final = {"sequence", "time", "correlation_id"}
@@ -45,12 +46,10 @@ def work_in(frame: Any) -> pl.DataFrame:
     Among a run's calls, only the requests count. An import would add the calls whose request had
     not finished, because their parent is missing.
     """
-    rows = dataframes.to_polars(frame)
+    rows = without_old_mark(frame, dataframes.to_polars(frame))
     if is_of_a_run(rows) and {"parent", "kind", "service"}.issubset(rows.columns):
         requests = requests_among(rows)
         rows = rows if requests.is_empty() else requests
-    if dataframes.lacks_outcomes(frame):  # their ``ok`` is only a placeholder
-        rows = rows.drop("outcome", "error", strict=False)
     return rows
 
 
@@ -61,7 +60,8 @@ def is_of_a_run(rows: pl.DataFrame) -> bool:
 
 def has_own_columns(rows: pl.DataFrame) -> bool:
     """Return whether rows have a `duration` and words for their `outcome`, as those of a run do."""
-    has_words = rows.schema.get("outcome") in (pl.String, pl.Categorical, pl.Enum, pl.Null)
+    has_words = rows.schema.get("outcome") in (pl.String, pl.Categorical, pl.Enum)
+    has_words |= "outcome" in rows.columns and not rows["outcome"].count()  # pandas reads NaN
     return has_words and rows.schema.get("duration", pl.String) != pl.String
 
 

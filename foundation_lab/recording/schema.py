@@ -223,6 +223,9 @@ _UNDECLARED: Final = Caution(
 NO_STATUSES: Final = "no column with statuses"
 """Words of the note on a file that does not say which calls failed; stored recordings have them."""
 
+EMPTY_OUTCOMES: Final = f"{NO_STATUSES} of some calls, so failures are unknown"
+"""The note on a table whose `outcome` is empty for them. Its successes are true ones."""
+
 SUMMARY_ROWS: Final = "each row summarises many requests"
 """The note on a table of a load test's percentiles; stored recordings have it."""
 

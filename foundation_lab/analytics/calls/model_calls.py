@@ -15,6 +15,7 @@ from foundation_lab.analytics.frames import require_recording
 from foundation_lab.recording.events import Events
 from foundation_lab.recording.inputs import opens_paths
 from foundation_lab.recording.overview import warn_of_sample
+from foundation_lab.recording.unknown_outcomes import HAS_FAILED
 from foundation_lab.telemetry.pattern import StoredName
 from foundation_lab.units.formatting import count_text
 
@@ -89,7 +90,7 @@ def model_calls_of(recording: Events) -> pl.DataFrame:
 
 def usage_of(calls: pl.DataFrame, keys: list[str]) -> pl.DataFrame:
     """Return the rows of `model_usage` for a result of `model_calls_of`."""
-    is_answered, attempt, cost = pl.col("outcome") == "ok", pl.col("attempt"), pl.col("cost")
+    is_answered, attempt, cost = ~HAS_FAILED, pl.col("attempt"), pl.col("cost")
     prompt, completion = pl.col("prompt_tokens"), pl.col("completion_tokens")
     totals = {
         "calls": pl.len().cast(pl.Int64),

@@ -16,10 +16,11 @@ from foundation_lab.recording import dataframes
 from foundation_lab.recording.calls import ROOT_COLUMNS, SCHEMA
 from foundation_lab.recording.inputs import imported_work
 from foundation_lab.recording.recording import Recording
-from foundation_lab.recording.schema import NO_STATUSES, Facts, TableFacts
+from foundation_lab.recording.schema import EMPTY_OUTCOMES, Facts, TableFacts
 from foundation_lab.recording.storage.dtypes import SPINE
 from foundation_lab.recording.storage.parts import FramePart
 from foundation_lab.recording.traces.routes import OPERATIONS
+from foundation_lab.recording.unknown_outcomes import lacks_outcomes, without_old_mark
 from foundation_lab.tables.roles.log_columns import LogColumns
 from foundation_lab.telemetry.call_parts import OUTCOMES
 from foundation_lab.units.quantities import date_of
@@ -76,8 +77,9 @@ def as_recording(calls: Calls) -> Recording:
     if _needs_import(dataframes.to_polars(series_as_durations(calls))):
         return imported_work(calls)
     rows, start = _in_seconds(calls)
-    has_outcomes = "outcome" in rows.columns and not dataframes.lacks_outcomes(calls)
-    notes = () if has_outcomes else (f"{NO_STATUSES}, so failures are unknown",)
+    rows = without_old_mark(calls, rows)
+    has_outcomes = "outcome" in rows.columns and not lacks_outcomes(rows)
+    notes = () if has_outcomes else (EMPTY_OUTCOMES,)
     rows = _completed(rows)
     return Recording([_part(rows)], _facts(rows, start, calls, notes))
 
@@ -91,7 +93,9 @@ def _needs_import(rows: pl.DataFrame) -> bool:
         return True
     if "outcome" not in rows.columns:
         return log.is_log or "outcome" in log.roles
-    return not rows["outcome"].cast(pl.String).is_in(OUTCOMES).all(ignore_nulls=False)
+    return (
+        not rows["outcome"].cast(pl.String).is_in(OUTCOMES).all(ignore_nulls=lacks_outcomes(rows))
+    )
 
 
 def _in_seconds(calls: Calls) -> tuple[pl.DataFrame, datetime | None]:
@@ -147,7 +151,7 @@ def _completed(rows: pl.DataFrame) -> pl.DataFrame:
             "Column 'sequence' contains duplicates or nulls. Pass calls from a single recording."
         )
     operation = next((name for name in (*OPERATIONS, "route") if name in rows.columns), None)
-    defaults = {"service": UNNAMED_SERVICE, "kind": "client", "outcome": "ok"}
+    defaults = {"service": UNNAMED_SERVICE, "kind": "client"}
     absent = {name: pl.lit(defaults.get(name)) for name in (*SCHEMA, "node") if name not in rows}
     absent |= dict.fromkeys(("event", "process", "cause"), pl.lit(None))
     if operation is not None:

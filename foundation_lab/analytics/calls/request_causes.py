@@ -26,6 +26,7 @@ from foundation_lab.recording.traces.attributes import shown_calls
 from foundation_lab.recording.traces.call_table import served_calls
 from foundation_lab.recording.traces.failures import FAILED, inner_failures
 from foundation_lab.recording.traces.timeouts import interrupted_calls
+from foundation_lab.recording.unknown_outcomes import HAS_FAILED
 from foundation_lab.telemetry import events
 from foundation_lab.telemetry.event import event_text
 from foundation_lab.telemetry.pattern import StoredName
@@ -37,6 +38,7 @@ Children = dict[int | None, list[Row]]
 
 _OUTCOME_VERBS: Final = {
     "ok": "succeeded",
+    None: "ended without a known failure",
     "error": "failed",
     "timeout": "timed out",
     "rejected": "was rejected",
@@ -65,7 +67,7 @@ def explain_request(recording: Events, correlation_id: str) -> Account | None:
             return _explain_open(recording, still_open.row(0, named=True))
     if own.is_empty():
         return None
-    ranked = (requests if len(requests) else own).sort(pl.col("outcome") != "ok", "duration")
+    ranked = (requests if len(requests) else own).sort(HAS_FAILED, "duration")
     return explain_call(recording, ranked["sequence"][-1])
 
 
@@ -157,7 +159,7 @@ def _without_relays(recording: Events, chain: list[Row]) -> list[Row]:
 
 def _needs_time_breakdown(call: Row) -> bool:
     """Return whether the reader will ask where the time went, rather than what failed."""
-    return call["outcome"] in {"ok", *_GAVE_UP}
+    return call["outcome"] in {"ok", None, *_GAVE_UP}
 
 
 def _outlasts(call: Row, other: Row) -> bool:
@@ -171,7 +173,7 @@ def _main_sentence(recording: Events, chain: list[Row]) -> str:
     """Return the sentence on how the request ended, and on the call in which its failure began."""
     request, origin = chain[0], chain[-1]
     preposition = "of" if request["kind"] == "client" else "to"
-    text = f"The request {preposition} {request['service']} {_outcome_text(recording, request)}"
+    text = f"The request {preposition} {request['service']} {_outcome_text(request)}"
     text += f" at {recording.clock.text(request['time'])}"
     if request["duration"]:
         text += f", {duration_text(request['duration'])} after it began"
@@ -186,7 +188,7 @@ def _main_sentence(recording: Events, chain: list[Row]) -> str:
         text += f" (reason: {str(reason).replace('_', ' ')})"
     if awaited := origin.get("awaited"):
         text += f" while waiting for {_name(awaited)}"
-    elif origin is request and request["outcome"] != "ok":
+    elif origin is request and request["outcome"] not in {"ok", None}:
         text += "; none of its recorded calls explains that"
     return f"{text}."
 
@@ -242,9 +244,7 @@ def _ending_text(call: Row, known_error: str | None = None) -> str:
     return f"{_name(call)} {verb}{error}{after}"
 
 
-def _outcome_text(recording: Events, request: Row) -> str:
-    if request["outcome"] == "ok" and recording.facts.unknown_outcomes:
-        return "ended without a known failure"
+def _outcome_text(request: Row) -> str:
     return _OUTCOME_VERBS[request["outcome"]] + _error_text(request)
 
 

@@ -8,6 +8,7 @@ from typing import Final
 import polars as pl
 
 from foundation_lab.recording.traces.agents import KINDS
+from foundation_lab.recording.unknown_outcomes import HAS_FAILED
 
 _OUTSIDE: Final = "user"
 """The sender of a request that no span encloses."""
@@ -44,7 +45,7 @@ def traced_messages(calls: pl.DataFrame) -> pl.DataFrame:
         pl.col("service").alias("from"),
         to="caller",
         message_id=pl.format("response-{}", "sequence"),
-        kind=pl.when(outcome == "ok").then(pl.lit("response")).otherwise(outcome),
+        kind=pl.when(~HAS_FAILED).then(pl.lit("response")).otherwise(outcome),
         body="error",
         sent="time",
         step="left",

@@ -21,11 +21,11 @@ from foundation_lab.analytics.objectives.table import UNITS
 from foundation_lab.analytics.subjects import other_work
 from foundation_lab.prose import Note, code, plain, prefixed, sentence
 from foundation_lab.recording.advisories import advisories_on
-from foundation_lab.recording.dataframes import lacks_outcomes
 from foundation_lab.recording.events import Events
 from foundation_lab.recording.failures.cautions import cautions_on_failures
 from foundation_lab.recording.missing_data import gaps_in
 from foundation_lab.recording.time_arguments import require_comparable
+from foundation_lab.recording.unknown_outcomes import lacks_outcomes
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence

@@ -37,6 +37,7 @@ from foundation_lab.recording.texts.redaction import is_shown
 from foundation_lab.recording.traces import routes
 from foundation_lab.recording.traces.attribute_names import copies_in
 from foundation_lab.recording.traces.attributes import with_attribute_columns
+from foundation_lab.recording.unknown_outcomes import lacks_outcomes
 from foundation_lab.recording.work.kinds import (
     OBSERVED,
     PROCESSES,
@@ -166,6 +167,7 @@ def populations_of(
     side = np.repeat([BEFORE, AFTER], [len(first), len(second)])
     rows = _with_routes(pl.concat([first, second], how="diagonal_relaxed"), side)
     has_outcomes = all("outcome" in each and each["outcome"].count() for each in (first, second))
+    has_outcomes &= not (lacks_outcomes(first) or lacks_outcomes(second))
     failed = (rows["outcome"] != "ok").fill_null(value=False).to_numpy() if has_outcomes else None
     duration = rows["duration"].fill_null(np.nan).to_numpy()
     if by is None:

@@ -12,6 +12,7 @@ import polars as pl
 from foundation_lab.measures.items import DECIMALS, ROUNDING, Items, State
 from foundation_lab.measures.periods import started_in
 from foundation_lab.recording.dataframes import has_followed_work
+from foundation_lab.recording.unknown_outcomes import lacks_outcomes
 from foundation_lab.recording.work.kinds import LATENCY, LEADERLESS, OBSERVED, work_named
 from foundation_lab.recording.work.leaderless import is_long
 from foundation_lab.telemetry.call_parts import OUTCOMES
@@ -119,10 +120,18 @@ def of_stream(stream: Stream) -> Subject:
     return Subject(label, work, lambda: stream.ended, stream=stream)
 
 
-def of_rows(rows: pl.DataFrame, column: str, by: Sequence[str], label: Label) -> list[Subject]:
+def of_rows(
+    rows: pl.DataFrame,
+    column: str,
+    by: Sequence[str],
+    label: Label,
+    *,
+    may_lack_outcomes: bool = False,
+) -> list[Subject]:
     """Return a subject for each group of `rows`, appending the group's key to `label.key`.
 
-    `rows` must have `start` and `time` columns in seconds.
+    `rows` must have `start` and `time` columns in seconds. With `may_lack_outcomes`, a group that
+    `lacks_outcomes` has no error rate.
 
     Raises:
         ValueError: The `outcome` column contains unknown values but no ``ok``.
@@ -130,10 +139,13 @@ def of_rows(rows: pl.DataFrame, column: str, by: Sequence[str], label: Label) ->
     if label.has_outcomes:
         _require_known_outcomes(rows["outcome"].cast(pl.String))
     groups = rows.partition_by(by, as_dict=True, maintain_order=True) if by else {(): rows}
-    return [
-        _of_group(group, column, label._replace(key=(*label.key, *key)))
-        for key, group in groups.items()
-    ]
+    found = []
+    for key, group in groups.items():
+        own = label._replace(key=(*label.key, *key))
+        if may_lack_outcomes and lacks_outcomes(group):
+            own = own._replace(has_outcomes=False)
+        found.append(_of_group(group, column, own))
+    return found
 
 
 def _of_group(rows: pl.DataFrame, column: str, label: Label) -> Subject:

@@ -28,6 +28,7 @@ from foundation_lab.recording.traces.failures import (
 )
 from foundation_lab.recording.traces.self_times import measure_own_times
 from foundation_lab.recording.traces.trees import NO_ROW, find_parents, rows_of
+from foundation_lab.recording.unknown_outcomes import HAS_FAILED, have_failed
 from foundation_lab.recording.work.kinds import AGENT_MESSAGES, SESSIONS, work_of
 from foundation_lab.telemetry.events import backend, custom_service, event_loop, rate_limiter
 from foundation_lab.telemetry.pattern import StoredName
@@ -108,7 +109,7 @@ def _of_network(recording: Events, grid: Grid) -> Iterator[Measured]:
         return
     messages, name = work[AGENT_MESSAGES.name].ended, AGENT_MESSAGES.plural
     sent = messages["start"].to_numpy()
-    handled = messages.select(time=_START, own_time="duration", is_ok=pl.col("outcome") == "ok")
+    handled = messages.select(time=_START, own_time="duration", is_ok=~HAS_FAILED)
     is_lost = (messages["outcome"] == "error").cast(pl.Float64).to_numpy()
     yield _own_time(name, handled, handled, grid)
     yield Measured(name, LOSSES, SERVICE, SHARE, *grid.means(sent, is_lost))
@@ -290,7 +291,7 @@ def _of_traces(recording: Events, grid: Grid, most: int) -> Services:
 
 def _with_outcomes(calls: pl.DataFrame, parents: Numbers) -> pl.DataFrame:
     """Add whether each call `is_ok`, and whether it `is_excused` by its callee or its caller."""
-    is_ok = calls["outcome"].eq_missing("ok")
+    is_ok = ~have_failed(calls)
     has_failed_child = _have_children(parents[~is_ok.to_numpy()], len(calls))
     is_abandoned = calls["outcome"].eq_missing("cancelled")
     return calls.with_columns(is_ok=is_ok, is_excused=has_failed_child | is_abandoned)

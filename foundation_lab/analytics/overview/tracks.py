@@ -16,6 +16,7 @@ from foundation_lab.charts.request_ids import KIND, requests_of
 from foundation_lab.measures.items import ROUNDING, State
 from foundation_lab.recording.events import Events
 from foundation_lab.recording.texts.redaction import shown_error, shown_errors
+from foundation_lab.recording.unknown_outcomes import HAS_FAILED
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterator, Mapping, Sequence
@@ -187,7 +188,7 @@ def _slowest(
     """Yield the `_PLACE` of a stream and the number of a window, with its slowest success."""
     if "correlation_id" not in rows.columns:
         return
-    timed = rows.filter(pl.col("duration").is_not_null(), outcome="ok")
+    timed = rows.filter(pl.col("duration").is_not_null(), ~HAS_FAILED)
     window = pl.Series("window", (edges[1:-1] - ROUNDING).searchsorted(timed["start"], "right"))
     found = (
         timed.with_columns(window)

@@ -14,6 +14,7 @@ from foundation_lab.charts.palette import BLUE, RED
 from foundation_lab.charts.shapes.curves import Curve, Panel
 from foundation_lab.charts.shapes.lines import MOST_PANELS, lines
 from foundation_lab.charts.shapes.scale import floats
+from foundation_lab.recording.unknown_outcomes import have_failed
 from foundation_lab.recording.work.kinds import kind_of_rows
 from foundation_lab.telemetry.call_parts import OUTCOMES
 from foundation_lab.units.clock import clock_in
@@ -198,6 +199,6 @@ def _failed_and_slowest(rows: pl.DataFrame, about: About) -> str:
 def _have_failed(rows: pl.DataFrame) -> Numbers:
     """Return which rows are calls that failed; none if the rows have no such outcomes."""
     outcomes = rows["outcome"] if rows.schema.get("outcome") == pl.String else pl.Series([""])
-    if "ok" not in outcomes and not outcomes.is_in(OUTCOMES).all(ignore_nulls=False):
+    if "ok" not in outcomes and not outcomes.is_in(OUTCOMES).all():
         return np.zeros(len(rows), dtype=bool)
-    return outcomes.ne_missing("ok").to_numpy()
+    return have_failed(rows).to_numpy()

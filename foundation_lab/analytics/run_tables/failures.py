@@ -12,6 +12,7 @@ from foundation_lab.recording.events import Events
 from foundation_lab.recording.remembered import once_per_run
 from foundation_lab.recording.spans import with_service
 from foundation_lab.recording.texts.redaction import shown_errors
+from foundation_lab.recording.unknown_outcomes import HAS_FAILED
 from foundation_lab.telemetry.pattern import StoredName
 
 _MOST_GROUPS = 50
@@ -110,7 +111,7 @@ def _errors(recording: Events, event: str) -> pl.DataFrame | None:
 
 def _failed_calls(recording: Events, event: str, field: str) -> pl.DataFrame:
     """Return the imported calls that failed; the others may not fit into the memory."""
-    has_failed = pl.col("outcome").ne_missing("ok") & pl.col(field).is_not_null()
+    has_failed = HAS_FAILED & pl.col(field).is_not_null()
     rows = recording.lazy_table(event).filter(has_failed).select("sequence", "service", field)
     failed = rows.collect(engine="streaming")
     is_wanted = pl.col("sequence").is_in(failed["sequence"].implode())

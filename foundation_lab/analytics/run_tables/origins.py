@@ -11,6 +11,7 @@ from foundation_lab.documents.table import Table
 from foundation_lab.recording.texts.redaction import shown_errors
 from foundation_lab.recording.time_units import formatter_of
 from foundation_lab.recording.traces.failures import with_roots_of_messages
+from foundation_lab.recording.unknown_outcomes import have_failed
 from foundation_lab.recording.work.kinds import MESSAGES, Work, work_named
 from foundation_lab.units.values import COUNT, SHARE, TEXT, TIME
 
@@ -33,7 +34,7 @@ def failures_by_origin(recording: Events) -> Table:
     for work, names in _works(recording):
         if overdue := work.overdue_text:
             notes.append(f"In addition, {overdue} never finished.")
-        if work.timings["outcome"].eq_missing("ok").all():
+        if not have_failed(work.timings).any():
             continue
         ended = recording._ended_work(work)
         if work.kind == MESSAGES and not recording.facts.files:

@@ -18,6 +18,7 @@ from foundation_lab.measures.study import Study
 from foundation_lab.recording.events import Events
 from foundation_lab.recording.remembered import once_per_run
 from foundation_lab.recording.traces.attributes import imported_requests
+from foundation_lab.recording.unknown_outcomes import HAS_FAILED
 from foundation_lab.telemetry import events
 
 NO_ROUTE = "(no route)"
@@ -68,7 +69,7 @@ def routes(recording: Events) -> tuple[Route, ...]:
     rows, whole = _with_waiting_time(rows, recording)
     groups = rows.group_by("route", "service", maintain_order=True).agg(
         pl.col("duration").cast(pl.Float64),
-        is_failed=pl.col("outcome").ne_missing("ok"),
+        is_failed=HAS_FAILED,
         time_share=(pl.sum("waited").cast(pl.Float64) / whole).fill_nan(None),
     )
     streams = dict(enumerate(map(_items, groups["duration"], groups["is_failed"])))

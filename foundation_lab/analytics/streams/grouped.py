@@ -11,6 +11,7 @@ from foundation_lab.measures.items import Items
 from foundation_lab.measures.measure import measure
 from foundation_lab.measures.periods import windows_between
 from foundation_lab.measures.study import Study
+from foundation_lab.recording.unknown_outcomes import have_failed
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -29,7 +30,7 @@ def measure_groups(rows: pl.DataFrame, keys: Sequence[str], *metrics: str | Metr
     # its work. For hundreds of groups, that is ten times as fast as a stream for each.
     edges = np.arange(len(groups) + 1.0)
     starts = edges[:-1].repeat(groups["__size"].to_numpy())
-    is_failed = work["outcome"].cast(pl.String).ne_missing("ok").to_numpy()
+    is_failed = have_failed(work).to_numpy()
     items = Items.finished(starts, work["duration"].cast(pl.Float64).to_numpy(), is_failed)
     study = Study.of({"": items}, (0.0, len(groups)))
     figures = measure(study, periods=windows_between(edges), metrics=metrics)

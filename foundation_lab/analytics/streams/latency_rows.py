@@ -14,6 +14,7 @@ from foundation_lab.analytics.subjects import messages_instead, unmixed
 from foundation_lab.measures.items import DECIMALS, State
 from foundation_lab.recording.calls import has_calls
 from foundation_lab.recording.events import Events
+from foundation_lab.recording.unknown_outcomes import have_failed
 from foundation_lab.recording.work.kinds import REQUESTS, Work, main_work
 
 if TYPE_CHECKING:
@@ -45,7 +46,7 @@ def values_over_time(
     rows = timed.rows
     if timed.column != "duration" or not {"sequence", "outcome"} <= set(rows.columns):
         return finite_rows(rows, timed.column, groups), timed
-    is_ok = rows["outcome"].cast(pl.String).eq_missing("ok")
+    is_ok = ~have_failed(rows)
     are_failures_chosen = not isinstance(source, Events) and not is_ok.any()
     if not (is_ok.all() or are_failures_chosen or {"outcome", "error"} & set(groups)):
         rows, timed = rows.filter(is_ok), timed.noting("latency excludes failures")

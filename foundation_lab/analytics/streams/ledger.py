@@ -74,7 +74,10 @@ def items_of(work: Work) -> Items:
 def _as_arrays(work: Work) -> Items:
     ended, unfinished = work.timings, work.final_states
     durations, outcomes = ended["duration"].cast(pl.Float64), ended["outcome"].cast(pl.String)
-    known, outcomes = durations.fill_null(0), outcomes.fill_null("error")
+    known, outcomes = (
+        durations.fill_null(0),
+        outcomes.fill_null("error" if work.has_outcomes else "ok"),
+    )
     is_open = np.arange(len(ended) + len(unfinished)) >= len(ended)
 
     def joined(of_ended: Any, of_open: Any) -> np.ndarray:

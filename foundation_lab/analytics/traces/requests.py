@@ -143,7 +143,7 @@ def _leg(call: Row, critical: list[tuple[float, float]]) -> Leg:
         call_name(call, with_kind=False),
         call["start"],
         call["time"],
-        call["outcome"],
+        call["outcome"] or "ok",  # `outcome_style` names an unknown one
         call["error"],
         call["service"],
         critical,

@@ -172,7 +172,7 @@ def _of_request(recording: Events, request: str | None) -> Chart:
         end = max(tree.request["time"] for tree in trees)
         whole = example.request | {"start": start, "time": end}
         example = Example(whole, [call for tree in trees for call in tree.calls], example.path, [])
-    if not example.path and all(call["outcome"] == "ok" for call in example.calls):
+    if not example.path and all(call["outcome"] in {"ok", None} for call in example.calls):
         message = "The request took no time, or its duration is unknown."
         return empty_chart("Calls of a request", message)
     trace = example.trace

@@ -10,6 +10,7 @@ import polars as pl
 from foundation_lab.formats.schema import CALL, LOG, MODEL_CALL, REQUEST, SAMPLE
 from foundation_lab.recording.schema import FAILED_CALLS
 from foundation_lab.recording.traces.agents import KINDS
+from foundation_lab.recording.unknown_outcomes import have_failed
 from foundation_lab.recording.work import checks
 from foundation_lab.units.formatting import count_text, duration_text, first_few, share_text
 
@@ -51,7 +52,7 @@ def totals(recording: Recording) -> Iterator[str]:
     yield ", ".join(str(part) for part in parts if part)
     if services:
         yield f"services: {_listed(services)}"
-        failures = _counts(calls, pl.col("outcome"))
+        failures = _counts(calls, pl.col("outcome").fill_null("ok"))
         failures.pop("ok", None)
         failed = sum(failures.values())
         share = f"{FAILED_CALLS} {failed:,} of {called:,} ({share_text(failed / called)})"
@@ -114,7 +115,7 @@ def _agents(recording: Recording, calls: pl.LazyFrame) -> Iterator[str]:
 def _usage(calls: pl.DataFrame) -> Iterator[str]:
     yield f"calls of models: {len(calls):,}"
     prompt, completion, cost = calls["prompt_tokens"], calls["completion_tokens"], calls["cost"]
-    is_answered = calls["outcome"] == "ok"
+    is_answered = ~have_failed(calls)
     if prompt.count() or completion.count():
         yield f"{int(prompt.sum()) + int(completion.sum()):,} tokens"
     if unmetered := (prompt + completion).filter(is_answered).null_count():

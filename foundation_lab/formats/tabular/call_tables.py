@@ -28,9 +28,9 @@ from foundation_lab.formats.tabular.row_outcomes import (
     outcomes_of,
 )
 from foundation_lab.formats.tabular.span_tables import OBJECTS, other_columns, read_details
-from foundation_lab.recording.dataframes import IS_OUTCOME_KNOWN
 from foundation_lab.recording.exports.otlp import SPAN_KINDS
-from foundation_lab.recording.schema import CLIENT_ERRORS, NO_STATUSES
+from foundation_lab.recording.schema import CLIENT_ERRORS, EMPTY_OUTCOMES, NO_STATUSES
+from foundation_lab.recording.unknown_outcomes import OLD_MARK, have_failed
 from foundation_lab.tables.agreement import agreed, in_most_rows
 from foundation_lab.tables.headings import named_unit
 from foundation_lab.tables.numbers import in_unit
@@ -41,6 +41,7 @@ from foundation_lab.tables.roles.failure_marks import marks_in
 from foundation_lab.tables.roles.statuses import NO_ERROR, STATUS_HEADING, suggests_failure
 from foundation_lab.tables.roles.time_columns import on_unlisted_time, unlisted_time
 from foundation_lab.tables.times.seconds import Times
+from foundation_lab.telemetry.call_parts import OUTCOMES
 from foundation_lab.units.clock import LATEST
 
 if TYPE_CHECKING:
@@ -239,7 +240,7 @@ def _with_verdicts_of_tool(table: Table, dialect: Dialect, options: Options) -> 
     """Return a table with the failures that its tool records indirectly, and note missing ones."""
     if dialect.omits_unanswered and options.unread is None:
         table.note(_UNANSWERED)
-    if IS_OUTCOME_KNOWN in table.headings and "outcome" not in options.headings:
+    if OLD_MARK in table.headings and "outcome" not in options.headings:
         table.note(OF_EXPORTED_LOG)
     if dialect.name == TEMPO:
         return _completed_search_of_tempo(table)
@@ -775,6 +776,10 @@ def _with_outcomes(
             contents.count(table.path, what, int((rows["error"] == INCOMPLETE).sum()))
     else:
         rows = rows.with_columns(outcome=pl.lit("ok"))
+    if heading == "outcome" and choice is None:
+        rows = _with_empty_outcomes(rows, texts["outcome"], table)
+        if EMPTY_OUTCOMES in table.notes:
+            return rows
     has_statuses = found.keys() & {"outcome", "success", "error", "failure", "termination", "ok"}
     if not has_statuses and agreed("only ok", (rows["outcome"] == "ok").all(), all):
         table.note(f"{NO_STATUSES}, so failures are unknown (set outcome if there is one)")
@@ -797,6 +802,16 @@ def _with_outcomes(
         return rows.filter(~unknown)
     error = pl.when(~unknown | (choice != "ok")).then("error")
     return rows.with_columns(error, pl.col("outcome").fill_null(choice or "error"))
+
+
+def _with_empty_outcomes(rows: pl.DataFrame, given: pl.Series, table: Table) -> pl.DataFrame:
+    """Keep the nulls of a table like a run's frames, unless another column shows a failure."""
+    is_like_a_run = agreed("own outcomes", given.is_in(OUTCOMES).all(), all)
+    is_unknown = given.is_null() & ~have_failed(rows)
+    if not (is_like_a_run and agreed("empty outcomes", is_unknown.any(), any)):
+        return rows
+    table.note(EMPTY_OUTCOMES)
+    return rows.with_columns(pl.when(~is_unknown).then(pl.col("outcome", "error")))
 
 
 def _count_client_errors(outcomes: pl.Series, table: Table, contents: Contents) -> None:

@@ -23,6 +23,7 @@ from foundation_lab.investigation.search import signals
 from foundation_lab.investigation.search.signals import Series, Signal
 from foundation_lab.investigation.shapes import ENDPOINT
 from foundation_lab.investigation.traces import IS_WAIT
+from foundation_lab.recording.unknown_outcomes import HAS_FAILED
 
 WINDOWS = 4320
 """Twenty seconds each for a day, so that an outage of a minute fills two of them."""
@@ -192,7 +193,7 @@ class Table:
 
     def _sum_by_route(self, calls: pl.LazyFrame, sample: pl.DataFrame) -> pl.DataFrame:
         """Return the sums by route and window; `name` is null for all rare routes together."""
-        is_ok = pl.col("outcome") == "ok"
+        is_ok = ~HAS_FAILED
         logarithm = pl.when(is_ok).then((pl.col("duration").clip(0) + _TICK).log())
         routes = sample.group_by(_ROUTE).agg(pl.len(), usual=logarithm.median())
         routes = routes.sort("len", *_ROUTE, descending=True)

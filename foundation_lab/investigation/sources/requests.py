@@ -20,6 +20,7 @@ from foundation_lab.investigation.z_scores import least_score
 from foundation_lab.recording.events import Events
 from foundation_lab.recording.texts.redaction import is_shown
 from foundation_lab.recording.traces.attribute_names import without_copies
+from foundation_lab.recording.unknown_outcomes import HAS_FAILED
 
 _PARTS: Final = 10
 """The number of parts in which the rate is measured, in a period and in as long a time before."""
@@ -115,7 +116,7 @@ class Slices:
     @cached_property
     def _rows(self) -> pl.DataFrame:
         # A user's own service may have outcomes that `lab.compare` does not know.
-        outcome = pl.when(outcome="ok").then("outcome").otherwise(pl.lit("error"))
+        outcome = pl.when(HAS_FAILED).then(pl.lit("error")).otherwise("outcome")
         rows = self._recording.with_attributes(self._requests)
         return without_copies(rows, self._recording.facts).with_columns(outcome=outcome)
 

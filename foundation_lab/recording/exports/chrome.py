@@ -63,7 +63,7 @@ def _events(recording: Events) -> Iterator[dict[str, Any]]:
         yield {
             "ph": "X",
             "name": call["operation"] or f"{call['kind']} {call['service']}",
-            "cat": f"{call['kind']},{call['outcome']}",
+            "cat": f"{call['kind']},{call['outcome'] or 'ended'}",
             "pid": clients[call["client"]],
             "tid": tracks[call["client"]].place(call) + 1,
             "ts": start / 1000,

@@ -24,7 +24,10 @@ ORIGIN: Final = "foundation_lab.origin"
 """The attribute of processes with the nanosecond at which the exported recording begins."""
 
 LACKS_OUTCOMES: Final = "foundation_lab.lacks_outcomes"
-"""Marks the export of a log without statuses, whose outcomes ``ok`` are only placeholders."""
+"""Marks the export of a log without statuses. Up to version 0.11.0, its ``ok`` meant unknown."""
+
+_STATUS_CODES: Final = {None: 0, "ok": 1}
+"""Unset and OK; any other outcome is an error."""
 
 SPAN_KINDS: Final = ("internal", "server", "client", "producer", "consumer")
 """The kinds of spans; OpenTelemetry numbers them from 1."""
@@ -123,7 +126,7 @@ def _span(call: dict[str, Any], own: dict[str, Any], origin: int, ids: _Ids) -> 
     attributes = {
         f"{OWN}kind": call["kind"],
         f"{OWN}client": call["client"],
-        f"{OWN}outcome": call["outcome"],
+        f"{OWN}outcome": call["outcome"] or "",
         f"{OWN}attempt": call["attempt"],
         f"{OWN}operation": call["operation"] or "",
         f"{OWN}correlation_id": None if is_own else call["correlation_id"] or "",
@@ -138,7 +141,7 @@ def _span(call: dict[str, Any], own: dict[str, Any], origin: int, ids: _Ids) -> 
         "startTimeUnixNano": str(origin + round(call["start"] * 1e9)),
         "endTimeUnixNano": str(origin + round(call["time"] * 1e9)),
         "attributes": _attributes(attributes),
-        "status": {"code": 1 if call["outcome"] == "ok" else 2},
+        "status": {"code": _STATUS_CODES.get(call["outcome"], 2)},
     }
     if call["parent"] is not None:
         span["parentSpanId"] = ids.span(call["parent"])

@@ -29,6 +29,9 @@ if TYPE_CHECKING:
     from foundation_lab.recording.events import AnyRun, Events
     from foundation_lab.recording.schema import Facts
 
+_UNLESS_FAILED: Final = pl.col("outcome").fill_null("ok")
+"""A declaration names the failures, so a call of unknown outcome that it omits has succeeded."""
+
 _RESTORED: Final = "__restored"
 """The column that names the restored status column, if there is one."""
 
@@ -85,7 +88,9 @@ def with_declared_calls(run: AnyRun, facts: Facts) -> AnyRun:
     """Return an import whose calls have the outcomes of `facts.failures`."""
     tables = {name: run.lazy_table(StoredName(name)).collect() for name in run.counts}
     calls = {
-        name: with_outcomes(tables[name], facts.failures) for name in IMPORTED if name in tables
+        name: with_outcomes(tables[name].with_columns(_UNLESS_FAILED), facts.failures)
+        for name in IMPORTED
+        if name in tables
     }
     has_failed = pl.concat(rows["outcome"] != "ok" for rows in calls.values())
     failed, total = int(has_failed.sum()), len(has_failed)

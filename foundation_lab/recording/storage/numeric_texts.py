@@ -7,16 +7,11 @@ gives to the same events. Frames convert it as they read it: ``"9.50"`` becomes 
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import Final, NamedTuple
 
 import polars as pl
 
 from foundation_lab.recording.storage.numbers import are_durations, number_in, numbers_of
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
-
-    from foundation_lab.recording.storage.parts import Part
 
 _MISSING: Final = ("NaN", '"NaN"', '"-NaN"', '"sNaN"', '"NaT"', '"<NA>"')
 """How a float, a `Decimal` and pandas write a missing value."""
@@ -53,42 +48,14 @@ class NumericText(NamedTuple):
             return next(map(cls, fitting), None)
         return cls(pl.Float64(), are_durations(values))
 
-    def numbers(self, texts: pl.Series) -> pl.Series:
-        """Return some of the field's values."""
+    def expression(self, field: str) -> pl.Expr:
+        """Return the field as numbers."""
+        return pl.col(field).map_batches(self._numbers, self.dtype, is_elementwise=True)
+
+    def _numbers(self, texts: pl.Series) -> pl.Series:
         if self.dtype.is_integer():
             return _whole(texts, self.dtype)
         return numbers_of(texts) * self.scale
-
-
-class WithNumbers:
-    """A `Part` in which some `fields` of one event are converted as they are read."""
-
-    def __init__(self, part: Part, fields: Mapping[str, NumericText]) -> None:
-        self._part, self._fields, self.tables = part, fields, part.tables
-
-    def spine(self) -> pl.LazyFrame:
-        """Return the spine."""
-        return self._part.spine()
-
-    def schema(self, name: str) -> pl.Schema:
-        """Return the columns of `table` with their types."""
-        return self.table(name).collect_schema()
-
-    def table(self, name: str) -> pl.LazyFrame:
-        """Return the table of the event."""
-        return self._converted(self._part.table(name))
-
-    def frame(self, name: str, columns: Sequence[str] | None = None) -> pl.LazyFrame:
-        """Return the table of the event with the columns of `Recording.frame`, or some of them."""
-        return self._converted(self._part.frame(name, columns))
-
-    def _converted(self, rows: pl.LazyFrame) -> pl.LazyFrame:
-        present = rows.collect_schema()
-        return rows.with_columns(
-            pl.col(name).map_batches(field.numbers, field.dtype, is_elementwise=True)
-            for name, field in self._fields.items()
-            if name in present
-        )
 
 
 def _whole(texts: pl.Series, dtype: pl.DataType) -> pl.Series:

@@ -173,6 +173,33 @@ class FolderPart:
         return scan(path)
 
 
+class ConvertedPart:
+    """The rows of one event in a part, with an expression in place of each of some `fields`."""
+
+    def __init__(self, part: Part, fields: Mapping[str, pl.Expr]) -> None:
+        self._part, self._fields, self.tables = part, fields, part.tables
+
+    def spine(self) -> pl.LazyFrame:
+        """Return the spine."""
+        return self._part.spine()
+
+    def schema(self, name: str) -> pl.Schema:
+        """Return the columns of `table` with their types."""
+        return self.table(name).collect_schema()
+
+    def table(self, name: str) -> pl.LazyFrame:
+        """Return the table of the event."""
+        return self._converted(self._part.table(name))
+
+    def frame(self, name: str, columns: Sequence[str] | None = None) -> pl.LazyFrame:
+        """Return the table of the event with the columns of `Recording.frame`, or some of them."""
+        return self._converted(self._part.frame(name, columns))
+
+    def _converted(self, rows: pl.LazyFrame) -> pl.LazyFrame:
+        present = rows.collect_schema()
+        return rows.with_columns(**{name: e for name, e in self._fields.items() if name in present})
+
+
 def stamped(
     rows: pl.LazyFrame, spine: pl.LazyFrame, columns: Sequence[str] | None = None
 ) -> pl.LazyFrame:

@@ -23,6 +23,7 @@ from foundation_lab.recording.traces.services import identify_services
 from foundation_lab.recording.traces.skew import remove_skew
 from foundation_lab.recording.traces.span_order import correct_ticks
 from foundation_lab.recording.traces.trees import NO_ROW, Trees, find_parents, or_null
+from foundation_lab.recording.unknown_outcomes import HAS_FAILED
 
 if TYPE_CHECKING:
     from foundation_lab.recording.events import Events
@@ -97,7 +98,7 @@ def working_calls(recording: Events) -> pl.DataFrame:
         & ~sequence.is_in(recording._requests["sequence"].implode())
         & ((kind == "client") | receives)
     )
-    is_empty = ~sequence.is_in(parent.drop_nulls().implode()) & (pl.col("outcome") == "ok")
+    is_empty = ~sequence.is_in(parent.drop_nulls().implode()) & ~HAS_FAILED
     return calls.filter(~(is_poll & is_empty).fill_null(value=False))
 
 
@@ -135,7 +136,7 @@ def add_callees(calls: pl.DataFrame) -> pl.DataFrame:
     site = ["service", "route", "peer", "within"]
     is_peer = pl.col("answers").is_null() & pl.col("peer").is_not_null()
     # Without a peer, one name may stand for calls of an untraced service, too; those succeed.
-    successes = (pl.col("outcome") == "ok").sum().over(site)
+    successes = (~HAS_FAILED).sum().over(site)
     is_same_call = pl.col("peer").is_not_null() | (pl.col("answers") > successes)
     found = (
         clients.filter("is_empty")

@@ -18,7 +18,6 @@ import polars as pl
 from foundation_lab.errors import DeadlinePassed
 from foundation_lab.recording.call_roles import leaf_kinds
 from foundation_lab.recording.calls import ROOT_COLUMNS, calls_of
-from foundation_lab.recording.dataframes import IS_OUTCOME_KNOWN
 from foundation_lab.recording.excerpt import excerpt, sequences_in_whole
 from foundation_lab.recording.relays import handovers
 from foundation_lab.recording.relays.wrappers import (
@@ -186,10 +185,7 @@ def _roots_of_requests(recording: Events) -> pl.DataFrame:
 
 def _with_roots_from(known: pl.DataFrame, rows: pl.DataFrame) -> pl.DataFrame:
     places = or_null(rows_of(rows["sequence"].to_numpy(), known["sequence"].to_numpy()))
-    traced = rows.with_columns([known[name].rechunk()[places] for name in ROOT_COLUMNS])
-    if IS_OUTCOME_KNOWN in rows.columns:  # in the order of `Recording.calls`
-        return traced.select(pl.exclude(IS_OUTCOME_KNOWN), IS_OUTCOME_KNOWN)
-    return traced
+    return rows.with_columns([known[name].rechunk()[places] for name in ROOT_COLUMNS])
 
 
 def _may_have_inner_calls(recording: Events, failed: pl.DataFrame) -> bool:

@@ -100,7 +100,7 @@ def _link_spans(spans: pl.DataFrame, parents: Numbers) -> pl.DataFrame:
     late = pl.col("time") - pl.col("outer_time")
     return links.with_columns(
         most=after_sending - pl.col("outer_start"),
-        least=pl.when(may_be_awaited, outer_outcome="ok").then(late),
+        least=pl.when(may_be_awaited, pl.col("outer_outcome").fill_null("ok") == "ok").then(late),
         is_answer=(kind == "server") & (outer_kind == "client"),
         pair=_number_groups(links, "outer_clock", "clock"),
     )

@@ -18,6 +18,7 @@ from foundation_lab.recording.traces import agents
 from foundation_lab.recording.traces.call_table import RECEIVING, SENDING
 from foundation_lab.recording.traces.span_order import NANO, TICK
 from foundation_lab.recording.traces.trees import NO_ROW, Trees, codes_of, find_parents, or_null
+from foundation_lab.recording.unknown_outcomes import HAS_FAILED
 
 if TYPE_CHECKING:
     from foundation_lab.recording.events import Events
@@ -182,7 +183,7 @@ def _requests(spans: pl.DataFrame, trees: Trees) -> pl.DataFrame:
     caller = pl.lit(or_null(callers[rows])).fill_null(seen)
     to_caller = pl.col("skew").gather(caller) - pl.col("skew").gather(seen)
     sent, received = (pl.col(name).gather(seen) + to_caller for name in ("start", "time"))
-    is_answered = pl.col("outcome").eq_missing("ok").gather(seen)
+    is_answered = (~HAS_FAILED).gather(seen)
     length = (pl.col("time") - pl.col("start")).gather(order)
     outlasts = length > _OUTLASTING * (received - sent) + TICK
     is_message = pl.col("is_queued").gather(order) | (_KIND == "producer").gather(seen)

@@ -17,6 +17,7 @@ from foundation_lab.recording.traces.attributes import (
     attribute_values,
     keys_matching,
 )
+from foundation_lab.recording.unknown_outcomes import have_failed
 from foundation_lab.recording.work.custom_events import own_ends, own_work_of
 from foundation_lab.tables.roles import statuses
 from foundation_lab.tables.roles.failure_marks import (
@@ -78,7 +79,7 @@ def _dispute(
     """Compare the outcomes of some rows with the marks, and with the errors that are `harmless`."""
     if not (harmless or any(mark.bad for mark in marks)):
         return None
-    is_ok = rows["outcome"] == "ok"
+    is_ok = ~have_failed(rows)
     is_open = verdicts_on(run.facts.failures, rows["sequence"]).is_null()
     successes, excused = rows.filter(is_ok & is_open), rows.filter(is_ok & ~is_open)
     marks, uncounted = needed_for(marks, successes)

@@ -13,6 +13,7 @@ import polars as pl
 from foundation_lab.measures.items import ROUNDING
 from foundation_lab.recording import excerpt
 from foundation_lab.recording.schema import EarlierWork
+from foundation_lab.recording.unknown_outcomes import HAS_FAILED
 from foundation_lab.recording.work.kinds import REQUESTS, Work, work_named, work_of
 
 if TYPE_CHECKING:
@@ -60,7 +61,7 @@ def _under_way(work: Work, time: float) -> tuple[EarlierWork, ...] | None:
 def _own(work: Work, time: float) -> Iterator[EarlierWork]:
     end = pl.col("time")
     ended = work.timings.filter(end >= time, end - pl.col("duration").fill_null(0) < time)
-    is_ok = pl.col("outcome").cast(pl.String).eq_missing("ok")
+    is_ok = ~HAS_FAILED
     groups = ended.group_by("group", maintain_order=True)
     for group, ok, failed in groups.agg(ok=end.filter(is_ok), failed=end.filter(~is_ok)).rows():
         yield EarlierWork(str(group), tuple(ok), tuple(failed))

@@ -22,6 +22,7 @@ from foundation_lab.recording.traces.messaging import (
     messaging_facts,
     with_facts,
 )
+from foundation_lab.recording.unknown_outcomes import HAS_FAILED
 
 if TYPE_CHECKING:
     from foundation_lab.recording.events import Events
@@ -168,7 +169,7 @@ def _children(calls: pl.LazyFrame, parents: pl.DataFrame) -> pl.DataFrame:
 
 def _beyond_dispatches(calls: pl.LazyFrame, children: pl.DataFrame) -> pl.DataFrame:
     """Replace each span that only passes its message on with the children that outlast it."""
-    is_brief = (pl.col("duration") <= _RECEIPT) & (pl.col("outcome") == "ok")
+    is_brief = (pl.col("duration") <= _RECEIPT) & ~HAS_FAILED
     brief = children.filter(is_brief, _KIND == "internal").select(
         *("service", "step", "received", "receiving"),
         parent="sequence",
@@ -220,7 +221,7 @@ def _with_handlers(handlings: pl.DataFrame, handlers: pl.DataFrame) -> pl.DataFr
     ).sort("start", "sequence")
     is_final = pl.col("sequence") == pl.col("sequence").last().over("row", "operation")
     ends = (
-        pairs.with_columns(has_failed=is_final & (pl.col("outcome") != "ok"))
+        pairs.with_columns(has_failed=is_final & HAS_FAILED)
         .group_by("row")
         .agg(
             pl.min("start"),
@@ -258,7 +259,7 @@ def _without_other_steps(handlings: pl.DataFrame) -> pl.DataFrame:
     That step may occur several times, since one span can send several messages, and a message can
     be delivered again. If only another step failed, the delivery gets that outcome.
     """
-    delivery, has_failed = [*_SUBSCRIBER, "sent"], pl.col("outcome") != "ok"
+    delivery, has_failed = [*_SUBSCRIBER, "sent"], HAS_FAILED
     rank = "step", _KIND == "consumer", "sequence"
     name = pl.format("{} {}", "step", pl.col("operation").fill_null(""))
     rows = handlings.with_columns(is_main=name == name.sort_by(*rank).last().over(delivery))
@@ -279,7 +280,7 @@ def _still_open(calls: pl.LazyFrame, handled: pl.DataFrame, facts: pl.DataFrame)
     def lasting(name: str) -> pl.Expr:
         return pl.when(pl.len().over(name) >= _FEWEST).then(name)
 
-    producers = calls.filter(_KIND == "producer", pl.col("outcome") == "ok")
+    producers = calls.filter(_KIND == "producer", ~HAS_FAILED)
     own = producers.select(
         "sequence", "correlation_id", sender="service", sending="operation", sent="time"
     )

@@ -13,6 +13,7 @@ from foundation_lab.measures.metrics import KEY_PERCENTILES, METRICS
 from foundation_lab.recording.texts.redaction import shown_errors
 from foundation_lab.recording.traces.attributes import with_routes
 from foundation_lab.recording.traces.failures import with_root_errors, with_roots_of_requests
+from foundation_lab.recording.unknown_outcomes import HAS_FAILED
 from foundation_lab.recording.work.kinds import REQUESTS
 from foundation_lab.reporting.findings.wording import Line, listed
 from foundation_lab.units.formatting import duration_text, joined, share_text
@@ -41,7 +42,7 @@ _FEWEST_FAILURES: Final = 10
 _MOST_TRACED: Final = 50_000
 """More failed requests keep their own errors; their calls would take hundreds of megabytes."""
 
-FAILED: Final = pl.col("outcome").ne_missing("ok")
+FAILED: Final = HAS_FAILED
 
 
 def metrics_of(rows: pl.DataFrame) -> Metrics:

@@ -29,6 +29,7 @@ from foundation_lab.recording.calls import finished_requests
 from foundation_lab.recording.dataframes import is_frame
 from foundation_lab.recording.overview import sample_text
 from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.unknown_outcomes import have_failed
 from foundation_lab.recording.work.kinds import REQUESTS, work_named
 from foundation_lab.telemetry.call_parts import OUTCOMES
 from foundation_lab.units.clock import Moment
@@ -152,13 +153,14 @@ def throughput(
     if finished.is_empty():
         return empty_chart(title, "No request finished in this recording.")
     windows = Windows(Timeline.of(recording, wall_clock=wall_clock), window)
-    known = pl.when(pl.col("outcome").is_in(OUTCOMES)).then("outcome").otherwise(pl.lit("error"))
+    ending = pl.col("outcome").fill_null("ok")  # `outcome_style` names it
+    known = pl.when(ending.is_in(OUTCOMES)).then(ending).otherwise(pl.lit("error"))
     bars = []
-    for ending, counts in windows.finished_by_outcome(finished.with_columns(known)).items():
-        name, colour = outcome_style(ending, recording.facts)
+    for outcome, counts in windows.finished_by_outcome(finished.with_columns(known)).items():
+        name, colour = outcome_style(outcome, recording.facts)
         bars.append(windows.curve(name, counts / windows.grid.lengths, kind="bars", colour=colour))
     finding = f"{count_text(len(finished), 'request')} finished"
-    if failed := finished["outcome"].ne_missing("ok").sum():
+    if failed := have_failed(finished).sum():
         finding += f", of which {failed:,} failed"
     panels, notes = (
         [Panel("", PER_SECOND, bars, quantity="requests")],

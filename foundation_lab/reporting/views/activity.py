@@ -18,6 +18,7 @@ from foundation_lab.recording.call_roles import kinds_with_role, resource_kinds
 from foundation_lab.recording.spans import breaker_spans
 from foundation_lab.recording.storage.row_numbers import codes_among
 from foundation_lab.recording.unfinished_calls import with_unfinished_calls
+from foundation_lab.recording.unknown_outcomes import have_failed
 from foundation_lab.recording.work.kinds import REQUESTS, work_named
 from foundation_lab.telemetry.pattern import StoredName
 
@@ -230,7 +231,7 @@ def _together(parts: list[Traffic]) -> Traffic:
 
 def _by_pair(calls: pl.DataFrame, start: Numbers, pair: Numbers) -> dict[int, Items]:
     """Return the ended calls from each caller to each callee, given the number of each pair."""
-    duration, is_failed = calls["time"].to_numpy() - start, calls["outcome"].ne_missing("ok")
+    duration, is_failed = calls["time"].to_numpy() - start, have_failed(calls)
     columns = start, duration, is_failed.to_numpy()
     places = np.split(pair.argsort(kind="stable"), np.bincount(pair).cumsum()[:-1])
     return {

@@ -12,6 +12,7 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.measures.items import DECIMALS
+from foundation_lab.recording.unknown_outcomes import have_failed
 from foundation_lab.reporting.views.windows import Windows
 
 if TYPE_CHECKING:
@@ -51,7 +52,7 @@ class Ranking:
     def __init__(self, requests: pl.DataFrame, windows: Windows) -> None:
         self._slowest = np.argsort(-requests["duration"].fill_null(0).to_numpy(), kind="stable")
         self._window = windows.of(starts_of(requests))
-        self._has_failed = requests["outcome"].ne_missing("ok").to_numpy()
+        self._has_failed = have_failed(requests).to_numpy()
         self._errors = requests["error"]
 
     def of_all(self) -> Numbers:

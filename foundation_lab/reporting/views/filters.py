@@ -19,6 +19,7 @@ from foundation_lab.recording.texts.redaction import is_shown
 from foundation_lab.recording.traces.attribute_names import without_copies
 from foundation_lab.recording.traces.attributes import attribute_texts, with_routes
 from foundation_lab.recording.traces.trees import or_null, rows_of
+from foundation_lab.recording.unknown_outcomes import HAS_FAILED
 from foundation_lab.telemetry.masking import shown_value
 
 if TYPE_CHECKING:
@@ -145,7 +146,7 @@ def _weights(rows: pl.DataFrame) -> pl.DataFrame:
     """Return the whole numbers whose sums rank values; sums of floats depend on their order."""
     return rows.select(
         microseconds=(pl.col("duration") * 1e6).cast(pl.Int64, strict=False).fill_null(0),
-        failures=pl.col("outcome").ne_missing("ok").cast(pl.Int64),
+        failures=HAS_FAILED.cast(pl.Int64),
     ).with_columns(requests=pl.lit(1, pl.Int64))
 
 

@@ -27,6 +27,7 @@ from foundation_lab.recording.in_code import Code, code_by_digest, code_for
 from foundation_lab.recording.inputs import opened
 from foundation_lab.recording.overview import name_of, sample_text
 from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.unknown_outcomes import have_failed
 from foundation_lab.recording.work.kinds import REQUESTS, work_named
 from foundation_lab.reporting.findings.evidence import Evidence
 from foundation_lab.reporting.views.examples import (
@@ -235,7 +236,7 @@ def _listed(
 def _list(recording: Recording, requests: pl.DataFrame, listed: Listing, filters: Filters) -> str:
     """Return the first requests between their heading and their legend."""
     heading = "Slowest requests" if requests["duration"].count() else "Some requests"
-    failed = requests["outcome"].ne_missing("ok").sum()
+    failed = have_failed(requests).sum()
     longest_time = len(recording.clock.text(recording._extent[1]))
     sample = sample_text(recording.facts)
     return (

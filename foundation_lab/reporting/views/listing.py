@@ -164,7 +164,7 @@ def _summaries(
     spent = {row: each.spent for row, each in enumerate(traced) if each}
     summaries = []
     for row, request in enumerate(requests.iter_rows(named=True)):
-        failure = "" if request["outcome"] == "ok" else errors[row] or request["outcome"] or "error"
+        failure = "" if request["outcome"] in {"ok", None} else errors[row] or request["outcome"]
         summary = _Summary(
             request["correlation_id"],
             int(windows.of(starts[row])),

@@ -79,7 +79,7 @@ def test_parquet_with_typed_columns_is_read(tmp_path):
 def test_usual_headings_need_no_mapping(tmp_path):
     text = "Timestamp,Service,latency_ms\n2026-03-02 12:00:01,shop,5\n"
     calls = formats.read(write(tmp_path / "log.csv", text)).calls
-    assert calls.select("service", "duration", "outcome").row(0) == ("shop", 0.005, "ok")
+    assert calls.select("service", "duration", "outcome").row(0) == ("shop", 0.005, None)
 
 
 @pytest.mark.parametrize(
@@ -267,7 +267,7 @@ def test_large_ids_in_json_stay_distinct_beside_a_decimal_one(tmp_path):
     assert calls["correlation_id"].to_list() == [str(each) for each in ids]
 
 
-@pytest.mark.parametrize(("heading", "outcome"), [("http_code", "error"), ("area_code", "ok")])
+@pytest.mark.parametrize(("heading", "outcome"), [("http_code", "error"), ("area_code", None)])
 def test_only_codes_of_responses_are_statuses(tmp_path, heading, outcome):
     text = f"time,duration_ms,{heading}\n1700000000,1,200\n1700000001,1,501\n"
     assert formats.read(write(tmp_path / "log.csv", text)).calls["outcome"][1] == outcome

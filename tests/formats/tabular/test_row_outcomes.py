@@ -90,7 +90,8 @@ LOAD_TESTS = {
 def test_client_error_fails_a_load_test(log, tool):
     path = log(LOAD_TESTS[tool])
     assert judged(path)[0][0] == "error"
-    assert judged(path, client_errors="ok")[0][0] == "ok"
+    # hey omits unanswered requests, so its rows must not add up to an error rate.
+    assert judged(path, client_errors="ok")[0][0] == (None if tool == "hey" else "ok")
 
 
 def test_import_of_hey_says_which_failures_are_missing(log):
@@ -425,5 +426,5 @@ def test_false_under_the_key_ok_is_a_failure(log):
 
 
 def test_numbers_under_the_heading_ok_are_not_verdicts():
-    assert judged(table(ok=[0, 7])) == [OK, OK]
+    assert judged(table(ok=[0, 7])) == [(None, None)] * 2
     assert judged(table(ok=[0, 1])) == [("error", None), OK]

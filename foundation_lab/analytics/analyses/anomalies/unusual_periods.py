@@ -25,6 +25,7 @@ from foundation_lab.analytics.stats.excursions import (
 )
 from foundation_lab.analytics.stats.floats import Numbers
 from foundation_lab.analytics.stats.short_arrays import median, quantiles_of, row_means
+from foundation_lab.recording.unknown_outcomes import HAS_FAILED
 
 OF_FAILURES: Final = Scale(
     least_rise=0.01, huge_rise=0.5, least_noise=0.1, is_large=is_large_change_of_share
@@ -62,7 +63,7 @@ FAILING: Final = "failing"
 
 _ROW: Final = "__row"
 
-IS_OK: Final = pl.col("outcome").cast(pl.String).eq_missing("ok")
+IS_OK: Final = ~HAS_FAILED
 """Whether a call has succeeded."""
 
 

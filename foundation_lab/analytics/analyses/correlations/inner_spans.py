@@ -28,6 +28,7 @@ from foundation_lab.analytics.named_series.grid import SERVICE
 from foundation_lab.analytics.outcomes import is_large_correlation
 from foundation_lab.analytics.streams.streams import streams_of
 from foundation_lab.analytics.usage.blocking import NEGLIGIBLE
+from foundation_lab.recording.unknown_outcomes import HAS_FAILED
 from foundation_lab.units.values import SECONDS
 
 if TYPE_CHECKING:
@@ -51,7 +52,7 @@ def self_times(tree: SpanTree, work: pl.DataFrame) -> tuple[pl.DataFrame, pl.Dat
     Summing `self_time` gives the time on the critical path, and `total` that in all branches.
     A slow failure is included, since it may be a timeout. A fast one would hide a slowdown.
     """
-    is_ok, duration = pl.col("outcome") == "ok", pl.col("duration")
+    is_ok, duration = ~HAS_FAILED, pl.col("duration")
     is_slow = duration > duration.filter(is_ok).median().fill_null(0)
     spans = tree.without_recursion(work).filter(is_ok | is_slow)
     length = pl.col("time") - pl.col("start")

@@ -14,6 +14,7 @@ import polars as pl
 
 from foundation_lab.analytics.stats.floats import DURATION_DIGITS, Numbers
 from foundation_lab.analytics.stats.mann_kendall import trend_direction
+from foundation_lab.recording.unknown_outcomes import HAS_FAILED
 
 LEAST_CHANGE: Final = 1.15
 """The ratio between the beginning and the end from which a trend is trouble. The value is a
@@ -117,7 +118,7 @@ def _typical_latencies(requests: pl.DataFrame) -> pl.DataFrame | None:
     rows = (
         requests.select("time", "outcome", "duration")
         .gather_every(len(requests) // _MOST_REQUESTS + 1)
-        .filter(pl.col("outcome") == "ok", duration.is_finite())
+        .filter(~HAS_FAILED, duration.is_finite())
         .sort("time", maintain_order=True)
     )
     groups = min(len(rows) // _FEWEST_IN_GROUP, _MOST_GROUPS)

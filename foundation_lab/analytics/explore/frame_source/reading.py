@@ -43,6 +43,7 @@ from foundation_lab.recording.events import Events
 from foundation_lab.recording.frame_logs import is_of_a_run
 from foundation_lab.recording.overview import cautions_on_run
 from foundation_lab.recording.schema import SAMPLE
+from foundation_lab.recording.unknown_outcomes import without_old_mark
 from foundation_lab.recording.work.kinds import OBSERVED, REQUESTS, kind_of_rows, without_outcomes
 from foundation_lab.tables.frame_table import AmbiguousDates
 from foundation_lab.tables.roles.log_columns import LogColumns
@@ -65,7 +66,7 @@ def read_frame(data: Any, query: Query) -> tuple[Scope, list[Subject]]:
     if isinstance(data, Events):
         frame = dataframes.with_facts_of(data, data.frame(SAMPLE))
     require_calls(frame)
-    rows = as_polars(frame)[0]
+    rows = without_old_mark(frame, as_polars(frame)[0])
     if rows.is_empty():
         raise ValueError("The dataframe has no rows to analyse.")
     layout.require_split_columns(rows)
@@ -355,13 +356,12 @@ class _Reader:
             # A success may have an `error`, such as a 404, so that alone leaves the rate known.
             self.doubts += on_uncounted_failures(declared.drop("error", strict=False))
             self.cautions += [] if self.doubts else on_uncounted_failures(declared)
-        are_assumed = self.query.failed is None and dataframes.lacks_outcomes(self.frame)
         label = Label(
             key=(),
             noun=kind.noun,
             quantity=kind.quantity if column == "duration" else column,
             unit=SECONDS if is_seconds else NUMBER,
-            has_outcomes=not (self.doubts or kind in OBSERVED or are_assumed),
+            has_outcomes=not (self.doubts or kind in OBSERVED),
         )
         # Nested calls share a client, so they can only be told apart by service.
         are_nested = "parent" in rows.columns and kind == REQUESTS and rows["parent"].count()
@@ -369,7 +369,10 @@ class _Reader:
         naming = next((name for name in candidates if name in rows and rows[name].count()), None)
         rows, keys = _with_streams(rows, self.query, naming, kind.name)
         rows = rows if has_starts else rows.with_columns(start="time")
-        return keys, subjects.of_rows(rows, column, keys, label)
+        found = subjects.of_rows(rows, column, keys, label, may_lack_outcomes=True)
+        if label.has_outcomes and not all(each.label.has_outcomes for each in found):
+            self.doubts.append(_UNKNOWN_FAILURES)
+        return keys, found
 
     def _series_in(self, timed: Timed[Any], frame: Any) -> tuple[list[Subject], tuple[str, ...]]:
         """Return the series, and the names of those that the headline compares."""

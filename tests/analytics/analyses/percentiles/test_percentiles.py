@@ -141,13 +141,11 @@ def test_slow_work_that_outlasts_the_run_has_the_same_latency_everywhere():
     assert not result.cautions
 
 
-def test_a_tail_that_is_still_in_flight_gets_a_caution():
-    def cautions(unfinished):
-        outcomes = ["ok"] * 100 + [None] * unfinished
-        durations = [1.0] * 100 + [5.0] * unfinished
-        return lab.percentiles(pl.DataFrame({"duration": durations, "outcome": outcomes})).cautions
-
-    assert (len(cautions(1)), len(cautions(2))) == (0, 1)
+def test_a_tail_of_unknown_outcome_counts_for_latency():
+    rows = {"duration": [1.0] * 100 + [5.0] * 5, "outcome": ["ok"] * 100 + [None] * 5}
+    result = lab.percentiles(pl.DataFrame(rows))
+    assert result.frame["count", "error_rate", "p99"].rows() == [(105, None, 5)]
+    assert len(result.cautions) == 1
 
 
 @pytest.mark.parametrize("seed", [0, 1, 2])
@@ -196,7 +194,7 @@ def test_a_backlog_that_was_measured_in_the_drain_phase_gets_no_caution():
 
 
 def test_rows_without_times_show_no_backlog():
-    rows = {"duration": [10.0] * 100 + [9.0] * 40, "outcome": ["ok"] * 100 + [None] * 40}
+    rows = {"duration": [10.0] * 100 + [None] * 40, "outcome": ["ok"] * 100 + [None] * 40}
     assert not lab.percentiles(pl.DataFrame(rows)).cautions
 
 
