@@ -55,9 +55,10 @@ def anomalies(
     """Find the intervals in which a stream or time series deviates from its baseline.
 
     Streams are checked for stalls and for increases in error rate, typical latency and tail
-    latency. Stuck work counts as failed. Time series are checked for lasting shifts, and for values
-    unlike anything in their past, so a nightly job counts only the first time. Drops count unless
-    the series measures latency or errors.
+    latency. Stuck work counts as failed. A log is also checked for silences, which have the metric
+    ``throughput``: gaps in its arrivals that nights, timetables and bursts do not explain. Time
+    series are checked for lasting shifts, and for values unlike anything in their past, so a
+    nightly job counts only the first time. Drops count unless it measures latency or errors.
 
     One run cannot always tell an incident from a backlog that formed by chance, and the outcome is
     then ``"undecided"``. Pass `seeds` or a sweep to decide by a randomisation test across seeds.

@@ -58,6 +58,26 @@ def is_of_a_run(rows: pl.DataFrame) -> bool:
     return _OF_A_RUN.issubset(rows.columns)
 
 
+def is_simulated(data: Any) -> bool:
+    """Return whether a recording or a frame comes from a simulation.
+
+    A filtered frame has lost that fact, so its rows decide. The outermost call of a simulation is a
+    client's, with a random id and with other events before its end, unlike most imported ones.
+    """
+    if (backdrop := dataframes.backdrop_of(data)) is not None:
+        return not backdrop.is_imported
+    rows = dataframes.to_polars(data)
+    if not (is_of_a_run(rows) and {"kind", "parent"} <= set(rows.columns)):
+        return is_of_a_run(rows)
+    outermost = rows.filter(pl.col("parent").is_null())
+    clients = outermost.filter(kind="client")
+    if clients.is_empty():
+        return "server" not in outermost["kind"]
+    ids, sequence = pl.col("correlation_id").cast(pl.String), pl.col("sequence")
+    are_random = ids.str.contains("^[0-9a-f]{32}$").fill_null(value=False).all()
+    return bool(clients.select(are_random & (sequence.max() - sequence.min() >= pl.len())).item())
+
+
 def has_own_columns(rows: pl.DataFrame) -> bool:
     """Return whether rows have a `duration` and words for their `outcome`, as those of a run do."""
     has_words = rows.schema.get("outcome") in (pl.String, pl.Categorical, pl.Enum)

@@ -49,6 +49,7 @@ def first_shown_by_anomalies(data: Any, query: Query, peaks: Sequence[Finding]) 
         start, end = peak.windows.edges[peak.outlier :][:2]
         return any(
             (subject.variant.phrase, subject.label.name) == (peak.topic.variant, peak.topic.name)
+            and not anomaly.is_silence
             and (anomaly.kind == ERROR_RATE) == (peak.metric == ERROR_RATE)
             and not (anomaly.end < start or end < anomaly.start)  # times that vary by seed are NaN
             for subject, anomaly in search(peak.topic.name).entries

@@ -778,14 +778,12 @@ def _with_outcomes(
         rows = rows.with_columns(outcome=pl.lit("ok"))
     if heading == "outcome" and choice is None:
         rows = _with_empty_outcomes(rows, texts["outcome"], table)
-        if EMPTY_OUTCOMES in table.notes:
-            return rows
     has_statuses = found.keys() & {"outcome", "success", "error", "failure", "termination", "ok"}
     if not has_statuses and agreed("only ok", (rows["outcome"] == "ok").all(), all):
         table.note(f"{NO_STATUSES}, so failures are unknown (set outcome if there is one)")
     unknown = rows["outcome"].is_null()
     are_all_unknown = agreed("only unknown statuses", unknown.all(), all)
-    if not unknown.any():
+    if not unknown.any() or EMPTY_OUTCOMES in table.notes:
         return rows
     statuses = texts["outcome"].fill_null("").alias(heading)
     remedy = "set unknown_outcome to ok, error, timeout, rejected, cancelled or skip"

@@ -15,7 +15,8 @@ from typing import Final, NamedTuple
 
 import numpy as np
 
-from foundation_lab.analytics.analyses.anomalies.gaps import Gap, find_gaps
+from foundation_lab.analytics.analyses.anomalies.gaps import Gap
+from foundation_lab.analytics.analyses.anomalies.silences import Arrivals
 from foundation_lab.analytics.stats.floats import Numbers
 from foundation_lab.investigation.period import Period
 from foundation_lab.investigation.search.signals import (
@@ -98,6 +99,7 @@ class Episode(NamedTuple):
         waiting: For a gap, the number of requests that waited through it.
         longest_wait: The duration of the slowest of these, in seconds.
         burst: For a gap, the number of requests beyond the usual that began right after it.
+        is_usual: For a gap, whether the traffic explains it, so that it counts only as a freeze.
     """
 
     signal: Signal
@@ -116,6 +118,7 @@ class Episode(NamedTuple):
     waiting: int = 0
     longest_wait: float = 0.0
     burst: float = 0.0
+    is_usual: bool = False
 
     @property
     def length(self) -> float:
@@ -141,8 +144,11 @@ class Episode(NamedTuple):
 def find_episodes(series: Series) -> list[Episode]:
     """Return the episodes of a series in the order of time; a long one may contain short ones."""
     if series.signal in GAPS:
-        gaps = find_gaps(series.first, series.last, series.counts, series.signal.factor)
-        return [_as_episode(series, each) for each in gaps]
+        arrivals = Arrivals(series.first, series.last, series.counts)
+        return [
+            _as_episode(series, each)._replace(is_usual=not arrivals.is_silence(each))
+            for each in arrivals.gaps
+        ]
     if len(series.counts) < FEWEST_BLOCKS:
         return []
     forwards = _Windows(series, is_forwards=True)

@@ -169,6 +169,7 @@ def find_changes(
     """
     episodes = [each for series in table.series for each in find_episodes(series)]
     episodes = [_with_waiting(each, table) for each in episodes]
+    episodes = [each for each in episodes if each.is_freeze or not each.is_usual]
     if is_simulated:  # the pauses of a simulated workload are part of its scenario
         episodes = [each for each in episodes if each.signal is not signals.SILENCE or each.waiting]
     return Detector(table, episodes, is_simulated=is_simulated).find_changes(anomalies)

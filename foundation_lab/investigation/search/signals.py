@@ -9,6 +9,7 @@ from __future__ import annotations
 import math
 from typing import Final, NamedTuple
 
+from foundation_lab.analytics.analyses.anomalies import silences
 from foundation_lab.analytics.stats.floats import Numbers
 from foundation_lab.investigation.clues import Source
 
@@ -46,9 +47,8 @@ LATENCY: Final = Signal("latency", "traces", factor=1.25)
 """The duration of successful requests, each relative to the median of its route. With the factor
 1.1 or 1.5, one incident was lost."""
 
-SILENCE: Final = Signal("silence", "traces", factor=5)
-"""The gaps between the starts of requests, each relative to the longest gap around it. The weekend
-of an office is less than five times as long as its nights."""
+SILENCE: Final = Signal("silence", "traces", silences.FACTOR)
+"""The gaps between the starts of requests, each relative to the longest gap around it."""
 
 MIX: Final = Signal("mix", "traces", factor=5, least_share=0.1)
 """The share of one route in the requests. A rise is no incident, but explains other figures."""

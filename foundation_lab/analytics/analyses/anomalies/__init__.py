@@ -6,6 +6,7 @@ Start with `analysis`.
 - `stream_anomalies`, `series_anomalies`: search one stream or one series in a single run.
 - `outliers`, `novelty`: find the values at which a series does something new.
 - `unusual_periods`, `gaps`: find periods of high latency or error rate, and of no arrivals.
+- `silences`: decides which of a log's gaps its usual traffic cannot explain.
 - `tails`: detects anomalies that affect only tail latency.
 - `backlogs`, `load_peaks`: recognise chance backlogs, and latency that follows a load peak.
 - `near_misses`: finds cyclic and slow-draining overloads, which one run leaves undecided.

@@ -17,6 +17,7 @@ from foundation_lab.analytics.analyses.anomalies.findings import (
     THROUGHPUT,
     Anomaly,
     Findings,
+    Interval,
     mean_of,
 )
 from foundation_lab.analytics.analyses.anomalies.profiles import aligned, middles
@@ -25,6 +26,7 @@ from foundation_lab.analytics.analyses.anomalies.series_anomalies import (
     is_low_normal,
     search_series,
 )
+from foundation_lab.analytics.analyses.anomalies.silences import silences_of
 from foundation_lab.analytics.analyses.anomalies.stream_anomalies import (
     blocks_for,
     calls_of,
@@ -38,6 +40,7 @@ from foundation_lab.analytics.stats.excursions import FEWEST_AFFECTED, LASTING
 from foundation_lab.analytics.streams.significance import is_far_less_work, mean_effect
 from foundation_lab.measures.metrics import KEY_TAILS, UNITS
 from foundation_lab.recording.events import Events
+from foundation_lab.recording.frame_logs import is_simulated
 from foundation_lab.recording.origin import obstacle_to_other_seeds
 from foundation_lab.recording.work.kinds import DURATIONS
 from foundation_lab.units.values import COUNT, SECONDS, TEXT, TIME
@@ -48,6 +51,7 @@ if TYPE_CHECKING:
     from foundation_lab.analytics.explore.source import Source
     from foundation_lab.analytics.explore.subjects import Label, Subject
     from foundation_lab.analytics.explore.wording.unfinished import Leftover
+    from foundation_lab.analytics.stats.floats import Numbers
 
 _COLUMNS: Final = {
     "metric": TEXT,
@@ -73,12 +77,14 @@ class Summary(NamedTuple):
 
     Pooling reveals incidents that are spread too thinly across many small streams. `seeds` is
     the number of runs that decided the findings, and `can_rerun` is whether `seeds=` would work.
+    `is_log` is whether silences were sought; the pauses of a simulated load are part of its model.
     """
 
     subjects: dict[Label, Findings]
     pools: dict[Label, Findings]
     can_rerun: bool = False
     seeds: int = 1
+    is_log: bool = False
 
 
 class Tested(NamedTuple):
@@ -216,6 +222,12 @@ def examine(source: Source, only: str | None = None) -> Summary:
     """Search each subject in one run for anomalies, or `only` one, but just as strictly."""
     source.require_times()
     horizon, backdrop, count = source.scope.period, source.scope.backdrop, len(source.subjects)
+    is_log = any(each.label.noun for each in source.subjects) and not is_simulated(source.data)
+    every = _arrivals(source.subjects) if is_log else None
+
+    def silent(group: Sequence[Subject]) -> list[Interval]:
+        return [] if every is None else silences_of(_arrivals(group), every, horizon)
+
     found: dict[Label, Findings] = {}
     pools: dict[Label, list[tuple[Subject, Calls]]] = {}
     for route, subject in enumerate(source.subjects):
@@ -236,8 +248,15 @@ def examine(source: Source, only: str | None = None) -> Summary:
         has_ends = label.unit == SECONDS or source.scope.write.in_model_time
         calls = calls_of(subject.work, route, has_ends=has_ends)
         whole = source.replicate_with([subject])
+        silences = silent([subject])
         found[label] = search_work(
-            calls, horizon, count, blocks_for(count), backdrop=backdrop, whole=whole
+            calls,
+            horizon,
+            count,
+            blocks_for(count),
+            backdrop=backdrop,
+            whole=whole,
+            silences=silences,
         )
         if source.scope.keys == ("stream",):
             pool = label._replace(key=(wording.pool_name(label.noun),))
@@ -247,11 +266,14 @@ def examine(source: Source, only: str | None = None) -> Summary:
         subjects, parts = zip(*members, strict=True)
         if sum(len(part) < _SMALL_STREAM for part in parts) > 1:
             calls, whole = Calls.joined(parts), source.replicate_with(subjects)
-            pooled[label] = search_work(calls, horizon, count, backdrop=backdrop, whole=whole)
+            silences = silent(subjects)
+            pooled[label] = search_work(
+                calls, horizon, count, backdrop=backdrop, whole=whole, silences=silences
+            )
     seed = source.scope.seed
     can_rerun = isinstance(source.data, Events) and not obstacle_to_other_seeds(source.data)
     found = {label: own._replace(seed=seed) for label, own in found.items()}
-    return Summary(found, pooled, can_rerun)
+    return Summary(found, pooled, can_rerun, is_log=is_log)
 
 
 def conclude(
@@ -321,6 +343,11 @@ def curve_of(subject: Tested, metric: str) -> Curve:
         band = low, high.clip(max=1) if metric == ERROR_RATE else high
     panel = wording.subject_metric(subject.label, metric)
     return Curve(panel, subject.variant.name, subject.unit_of(metric), middles(edges), values, band)
+
+
+def _arrivals(subjects: Sequence[Subject]) -> Numbers:
+    """Return all starts in order. Those outside the selected period also show what is usual."""
+    return np.sort(np.concatenate([each.all_work.start for each in subjects]))
 
 
 def _has_row(entry: Entry) -> bool:

@@ -49,6 +49,7 @@ class Anomaly(NamedTuple):
         seed: A seed that shows the anomaly, if known.
         may_be_backlog: Whether the run shows no cause other than ordinary queueing.
         may_be_chance: Whether it is an outlier of a kind that healthy series also have at times.
+        is_silence: Whether work stopped arriving, rather than finishing.
     """
 
     kind: str
@@ -61,6 +62,7 @@ class Anomaly(NamedTuple):
     seed: int | None = None
     may_be_backlog: bool = False
     may_be_chance: bool = False
+    is_silence: bool = False
 
     @property
     def metric(self) -> str:

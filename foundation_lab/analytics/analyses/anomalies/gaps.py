@@ -1,7 +1,6 @@
 """Gaps: times without arrivals that are far longer than all others around them.
 
-A gap is a silence if nothing was under way, and a freeze if calls waited through it or a burst
-follows it.
+A gap is a freeze if calls waited through it or a burst follows it. `silences` judges the others.
 """
 
 from __future__ import annotations
@@ -16,7 +15,7 @@ import polars as pl
 from foundation_lab.analytics.stats.floats import Numbers
 from foundation_lab.analytics.stats.short_arrays import median
 
-_NEARBY: Final = 100
+NEARBY: Final = 100
 """The least number of gaps on each side with which a gap is compared."""
 
 _FEWEST_GAPS: Final = 10
@@ -25,7 +24,7 @@ _FEWEST_GAPS: Final = 10
 _FEWEST_BESIDE: Final = 4
 """With fewer gaps on one side, the arrivals there are strays, not traffic that was interrupted."""
 
-_FEWEST_MISSING: Final = 30
+FEWEST_MISSING: Final = 30
 """The arrivals that a gap must lack. Among a billion Poisson arrivals, no gap lacks so many."""
 
 _CATCHING_UP: Final = (0.25, 1.0)
@@ -73,14 +72,14 @@ def find_gaps(first: Numbers, last: Numbers, counts: Numbers, factor: float) -> 
         start, end = float(starts[place]), float(ends[stop - 1])
         length = end - start
         # A gap is nearby if any part of it is, as the weekend before the night to Tuesday.
-        begin = max(min(int(ends.searchsorted(start - 2 * length)), place - _NEARBY), 0)
-        finish = max(int(starts.searchsorted(end + 2 * length)), stop + _NEARBY)
+        begin = max(min(int(ends.searchsorted(start - 2 * length)), place - NEARBY), 0)
+        finish = max(int(starts.searchsorted(end + 2 * length)), stop + NEARBY)
         longest = float(np.concatenate([gaps[begin:place], gaps[stop:finish]]).max())
         elapsed = start - first[begin]
         if length < factor * longest or not (longest and elapsed):
             return None
         missing = float(counts[begin : place + 1].sum() / elapsed * length)
-        if missing >= max(_FEWEST_MISSING, factor * counts[place + 1 : stop].sum()):
+        if missing >= max(FEWEST_MISSING, factor * counts[place + 1 : stop].sum()):
             return Gap(start, end, missing, length / longest)
         return None
 
@@ -88,7 +87,7 @@ def find_gaps(first: Numbers, last: Numbers, counts: Numbers, factor: float) -> 
     runs = np.flatnonzero(np.diff(is_long, prepend=False, append=False)).reshape(-1, 2)
     runs = runs[np.minimum(runs[:, 0], len(gaps) - runs[:, 1]) >= _FEWEST_BESIDE]
     # Most runs already fail against the gaps before them, which is quick to see.
-    before = np.column_stack([(runs[:, 0] - _NEARBY).clip(0), runs[:, 0]])
+    before = np.column_stack([(runs[:, 0] - NEARBY).clip(0), runs[:, 0]])
     longest_before = np.maximum.reduceat(gaps, before.ravel())[::2]
     lengths = ends[runs[:, 1] - 1] - starts[runs[:, 0]]
     for place, stop in runs[lengths >= factor * longest_before].tolist():

@@ -7,6 +7,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 import numpy as np
+import polars as pl
 
 from foundation_lab.analytics.analyses.anomalies.backlogs import (
     are_random_overflows,
@@ -25,6 +26,7 @@ from foundation_lab.analytics.analyses.anomalies.findings import (
     measure_outside,
     strictness,
 )
+from foundation_lab.analytics.analyses.anomalies.gaps import waits_through
 from foundation_lab.analytics.analyses.anomalies.load_peaks import find_slow_peaks
 from foundation_lab.analytics.analyses.anomalies.near_misses import find_near_misses
 from foundation_lab.analytics.analyses.anomalies.profiles import Profile
@@ -58,6 +60,8 @@ from foundation_lab.measures.study import Replicate
 from foundation_lab.recording.fault_spans import fault_spans
 
 if TYPE_CHECKING:
+    from collections.abc import Sequence
+
     from foundation_lab.analytics.stats.floats import Numbers
     from foundation_lab.recording.dataframes import Backdrop
 
@@ -125,10 +129,12 @@ def search_work(
     *,
     backdrop: Backdrop | None = None,
     whole: Replicate | None = None,
+    silences: Sequence[Interval] = (),
 ) -> Findings:
     """Search the calls of one subject out of `subjects`. `backdrop` lists the run's faults.
 
-    The findings are measured on the `whole` stream, which by default consists of `calls`.
+    The findings are measured on the `whole` stream, which by default consists of `calls`. They
+    include its `silences`, unless one is a freeze that the calls show themselves.
     """
     order = calls.order()
     has_outcome = (~np.isnan(calls.failed) | is_late(calls))[order]
@@ -166,7 +172,8 @@ def search_work(
         (start, horizon[1] if starts[-1] < end <= last_open else end) for start, end in intervals
     ]
     run = whole or Replicate({"": work}, horizon)
-    baseline = measure_outside(run, intervals)
+    silences = [each for each in silences if not _is_known_freeze(each, calls, intervals)]
+    baseline = measure_outside(run, [*intervals, *silences])
     anomalies = [
         Anomaly(
             kind,
@@ -177,6 +184,10 @@ def search_work(
             may_be_backlog=may_be_backlog,
         )
         for (kind, _, outcome, may_be_backlog), interval in zip(candidates, intervals, strict=True)
+    ]
+    anomalies += [
+        Anomaly(THROUGHPUT, *each, [measure_inside(run, *each)], [baseline], is_silence=True)
+        for each in silences
     ]
     timed = residuals[judged.has_latency]
     tail = quantiles_of(timed, [0.99])[0] if len(timed) else 0.0
@@ -356,6 +367,15 @@ def _blockage(calls: Calls, horizon: Interval) -> Period | None:
         return None
     finding = FAILING if np.any(calls.failed[waiting] == 1) else SLOW
     return Period(waiting, math.sqrt(due), frozenset({finding}))
+
+
+def _is_known_freeze(silence: Interval, calls: Calls, anomalies: Sequence[Interval]) -> bool:
+    """Return whether calls waited through a silence, and an anomaly covers its middle."""
+    if not any(start <= sum(silence) / 2 < end for start, end in anomalies):
+        return False
+    return bool(
+        pl.select(waits_through(*silence, pl.lit(calls.start), pl.lit(calls.end)).any()).item()
+    )
 
 
 def _undecided(failed: Numbers, slowness: Numbers, subjects: int) -> list[_Candidate]:
