@@ -26,7 +26,14 @@ from foundation_lab.recording.storage.columns import (
 )
 from foundation_lab.recording.storage.large_integers import NumericField
 from foundation_lab.recording.storage.numbers import number_in, plain_duration
-from foundation_lab.telemetry.event import Event, call_part_of, field_values, fields_of, subject_of
+from foundation_lab.telemetry.event import (
+    NAMESPACE,
+    Event,
+    call_part_of,
+    field_values,
+    fields_of,
+    subject_of,
+)
 from foundation_lab.telemetry.losses import text_of
 from foundation_lab.telemetry.record import AdHoc
 from foundation_lab.units.model_time import SECONDS_IN
@@ -279,6 +286,11 @@ class Table:
         self, name: str, values: list[Any], place: int = 0, width: int = 1
     ) -> list[TypeMismatch]:
         """Add ``values[place::width]`` to a column, one by one if some do not fit."""
+        if self.columns[name].kind == "float" and not self.name.startswith(f"{NAMESPACE}."):
+            own = values[place::width]
+            # NumPy's nanoseconds would fit, as a number without its unit.
+            if any(cls.__name__ == "timedelta64" for cls in set(map(type, own))):
+                return [each for value in own for each in self._add_value(name, value)]
         try:
             self.columns[name].extend(values, place, width)
         except MemoryError:

@@ -127,3 +127,9 @@ def test_event_class_takes_them_in_the_unit_of_each_field():
         telemetry.emit(Billed(Decimal(10), Fraction(1), None, timedelta(seconds=2)))
     rows = runs[0].frame(Billed, ["amount", "share", "took", "waited"]).rows()
     assert rows == [(9.5, 0.25, 60, 3), (10, 1, None, 2000)]
+
+
+def test_nanoseconds_of_numpy_keep_their_unit_among_measurements():
+    with lab.record() as runs:
+        telemetry.emit("shop.paid", measurements={"took": np.timedelta64(250_000_000, "ns")})
+    assert runs[0].frame("shop.paid")["took"].to_list() == [0.25]

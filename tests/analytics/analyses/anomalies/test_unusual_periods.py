@@ -96,7 +96,9 @@ def test_freeze_of_few_users_is_a_period(chance, users):
 
 @pytest.mark.parametrize("seconds", [0.02, 900], ids=["silence", "lasting connection"])
 def test_pause_that_no_call_waited_for_is_no_freeze(chance, seconds):
-    assert periods(after_pause(chance, 1, seconds)) == []
+    assert lab.anomalies(after_pause(chance, 1, seconds)).frame["metric"].to_list() == [
+        "throughput"
+    ]
 
 
 def test_freeze_is_found_in_a_log_of_whole_seconds(chance):
