@@ -181,8 +181,10 @@ def test_hang_is_dated(users, expected):
     assert [row[:5] for row in rows(run)] == [expected]
 
 
-def test_a_pause_in_traffic_is_cleared_only_of_what_was_tested():
-    log = requests().filter(~pl.col("time").is_between(400, 700))
+def test_a_drop_in_traffic_is_cleared_only_of_what_was_tested():
+    log = requests().filter(
+        ~pl.col("time").is_between(400, 700) | (pl.int_range(pl.len()) % 2 == 0)
+    )
     assert lab.anomalies(log).headline == "No anomalies found in latency or error rate."
     assert lab.anomalies(log.drop("outcome")).headline == "No anomalies found in latency."
 
@@ -242,7 +244,7 @@ def slowed(seed, factor=4, start=60, duration=5):
 
 def test_sharp_rise_without_a_heavy_tail_needs_no_recorded_fault():
     log = lab.run(slowed, seed=89, until=180).requests.select("start", "time", "duration")
-    other = requests(starts=TIMES / 10, client="api")[*log.columns, "client"]
+    other = requests(starts=TIMES * 0.15, client="api")[*log.columns, "client"]
     found = lab.anomalies(pl.concat([log.with_columns(client=pl.lit("web")), other]))
     assert (found.outcome, found.frame["start"].item()) == ("found", pytest.approx(60, abs=2))
 
