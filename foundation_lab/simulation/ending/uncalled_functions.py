@@ -34,6 +34,9 @@ _SENDERS: Final = {f"{PRODUCT}.workloads.request", f"{PRODUCT}.services.queue.co
 _DROP_ANSWERS: Final = {*_SENDERS, f"{PRODUCT}.agents.agent"}
 """The modules that ignore what a user's function returns. Other ones pass it on."""
 
+_LOOKUPS: Final = tuple(f"{PRODUCT}.services.{name}" for name in ("cache", "custom", "server"))
+"""The services whose lookups may be worth measuring, although nothing uses the answer."""
+
 _EFFECTS: Final = ("CALL", "STORE_", "DELETE_", "BINARY_")
 _WAITING: Final = {"SEND", "YIELD_VALUE", "RESUME", "JUMP_BACKWARD_NO_INTERRUPT", "END_SEND"}
 
@@ -46,8 +49,9 @@ def check_returned_function(source: object, result: object) -> None:
     if not (hasattr(sim, "_ending") and (is_service_call or returns_unstarted_work(result))):
         return
     code, frames = getattr(source, "__code__", None), list(_waiting_frames(sim._active_proc))
-    is_whole_work = bool(frames) and module_of(frames[0]) in _SENDERS
-    if is_whole_work or (code is not None and _has_no_effect(code) and _is_dropped(frames)):
+    if _is_whole_work(frames) or (
+        code is not None and _has_no_effect(code) and _is_dropped(frames)
+    ):
         place = "a function" if code is None else place_text(code, code.co_firstlineno)
         sim._ending.note_skipped_work(
             f"The function {name!r} was returned by {place} and never called, so it did nothing. "
@@ -65,6 +69,16 @@ def _waiting_frames(process: object) -> Iterator[FrameType]:
     yield from takewhile(is_generator, dropwhile(lambda frame: not is_generator(frame), stack))
     for caller in callers_of(process):
         yield from reversed(frames_of(caller))
+
+
+def _is_whole_work(frames: list[FrameType]) -> bool:
+    """Return whether only policies, such as a retry, stand between a function and its sender."""
+    for module in map(module_of, frames):
+        if module in _SENDERS:
+            return True
+        if module.startswith(_LOOKUPS) or module.partition(".")[0] != PRODUCT:
+            break
+    return False
 
 
 def _is_dropped(frames: list[FrameType]) -> bool:

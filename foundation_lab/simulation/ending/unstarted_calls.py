@@ -78,6 +78,8 @@ class CallWatch:
                 collected |= {site.name for site in call_sites(code).collected}
                 methods |= {site.name for site in sites if site.is_method}
                 bindings += [_variable(function, site.name) for site in sites if not site.is_method]
+                if "asyncio" in sys.modules and any(site.text == "asyncio.sleep" for site in sites):
+                    bindings.append(_Binding(sys.modules["asyncio"], "sleep"))
         for name in sorted(collected) if self.is_of_a_test else ():
             bindings += _built_in_calls(len(sys.modules)).get(name, ())
         for name in sorted(methods):
@@ -199,6 +201,7 @@ _WAITS: Final = {
     "timeout": (_Binding(Environment, "timeout"), _Binding(simpy.Timeout, "__init__")),
     "all_of": (_Binding(Environment, "all_of"), _Binding(simpy.AllOf, "__init__")),
     "any_of": (_Binding(Environment, "any_of"), _Binding(simpy.AnyOf, "__init__")),
+    "Timeout": (_Binding(simpy.Timeout, "__init__"),),
     "at": (_Binding(Environment, "at"),),
 }
 """The functions behind waits such as ``sim.timeout`` and plain SimPy's ``env.timeout``."""

@@ -115,6 +115,7 @@ BROKEN = {
     "uncalled generator function": lambda s: s.send(lambda: s.checkout),
     "uncalled partial": lambda s: s.send(lambda: partial(s.db.request)),
     "uncalled in a retry": lambda s: s.send(lambda: s.retry.call(lambda: s.db.request)),
+    "uncalled choice in a retry": lambda s: s.send(lambda: s.retry.call(lambda: s.routes["db"])),
     "uncalled step": lambda s: s.send(lambda: s.drops(s.retry)),
     "uncalled hedged step": lambda s: s.send(partial(s.drops, fl.Hedge(s.sim, "h", delay=1))),
     "uncalled in a consumer": lambda s: s.consume(lambda _: s.db.request),
@@ -147,6 +148,7 @@ HEALTHY = {
     "endpoint's answer that is called": lambda s: s.send(
         partial(s.discovers, s.serve(lambda _: s.db.request))
     ),
+    "measured lookup": lambda s: s.send(s.serve(lambda _: s.routes["db"])),
     "by-product": lambda s: s.send(s.unregisters),
     "timers": lambda s: s.send(s.uses_timers),
     "sleep in virtual time": lambda s: s.send(s.sleeps_in_a_task),
@@ -201,6 +203,15 @@ def test_a_simulation_that_is_run_directly_warns_at_once():
     with pytest.warns(ModelDefect):
         sim.run(until=5)
     assert len(sim.recording.facts.defects) == 1
+
+
+def test_a_sleep_of_asyncio_that_is_not_awaited_is_a_defect():
+    async def order():
+        asyncio.sleep(2)
+
+    with pytest.warns((ModelDefect, RuntimeWarning)):  # Python warns too
+        run = lab.run(model_of(lambda s: s.send(order)), until=5)
+    assert [each.kind for each in run.facts.defects] == ["unstarted"]
 
 
 def forgets_yield(env):
