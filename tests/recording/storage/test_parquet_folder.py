@@ -13,7 +13,7 @@ from foundation_lab.errors import InvalidRecording
 from foundation_lab.formats import read_calls
 from foundation_lab.recording.difference import first_difference
 from foundation_lab.recording.recording import Recording
-from foundation_lab.recording.schema import FORMAT_VERSION, SEQUELS_FORMAT
+from foundation_lab.recording.schema import FORMAT_VERSION, PASSED_ON_FORMAT
 from foundation_lab.recording.storage import batches, parquet_folder as files
 from foundation_lab.simulation.engine import Simulation
 from tests.recording.models import SEED, busy
@@ -162,8 +162,8 @@ def test_manifest_with_another_structure_raises(saved: Path, content: bytes) -> 
 
 
 def test_newer_format_raises_with_remedy(saved: Path) -> None:
-    change_manifest(saved, format_version=SEQUELS_FORMAT + 1, tables="of another shape")
-    with pytest.raises(InvalidRecording, match=r"format_version 7.*Upgrade foundation-lab"):
+    change_manifest(saved, format_version=PASSED_ON_FORMAT + 1, tables="of another shape")
+    with pytest.raises(InvalidRecording, match=r"format_version 8.*Upgrade foundation-lab"):
         Recording.load(saved)
 
 

@@ -11,7 +11,7 @@ from foundation_lab.analytics.traces.requests import (
     _within,
     examples,
 )
-from foundation_lab.recording.call_roles import kinds_with_role
+from foundation_lab.recording.call_roles import kinds_with_role, leaf_kinds
 from foundation_lab.reporting.views.examples import Ranking
 from foundation_lab.reporting.views.windows import Windows
 from foundation_lab.units.clock import Clock
@@ -99,7 +99,8 @@ def test_step_is_named_after_what_it_waited_for(step, inner, callees, place):
 )
 def test_wait_at_a_limiter_belongs_to_the_step_that_contains_it(kind, end, wait, counts):
     admission = {"time": end, "wait": wait, "service_id": "gate"}
-    assert _within(call(1, 3, 5, kind=kind), [admission]) == [("gate", wait)] * counts
+    leaves = leaf_kinds(None, "server", "gate")
+    assert _within(call(1, 3, 5, kind=kind), [admission], leaves) == [("gate", wait)] * counts
 
 
 def examples_of(recording):

@@ -3,12 +3,14 @@
 import json
 import subprocess
 import sys
+from contextlib import suppress
 from typing import ClassVar
 
 import pytest
 
 import foundation_lab as fl
 from foundation_lab import lab
+from foundation_lab.analytics.fault_effects.reactions import reactions_of
 from foundation_lab.telemetry import CallKind, Count, Event, Label, OptionalLabel, Seconds
 
 CALLS = CallKind("guard", role="wrapper")
@@ -219,6 +221,19 @@ def test_a_wrapper_without_events_does_not_clear_the_service_behind_it():
     sim = fl.Simulation()
     outer, edge = Silent(sim, "outer"), guard(sim, "_raising")
     assert origins(run_of(sim, lambda: outer.call(lambda: edge.call(invalid)))) == ["edge"]
+
+
+def test_numbered_attempts_count_as_retries():
+    class Twice(fl.Service):
+        def call(self, fn):
+            for attempt in (1, 2):
+                with suppress(fl.BackendError), self.ending_with(Finished):
+                    self.sim.telemetry.emit(Started(self.name, attempt))
+                    yield from fl.invoke(fn)
+
+    sim = fl.Simulation()
+    edge = Twice(sim, "edge")
+    assert reactions_of(run_of(sim, lambda: edge.call(invalid)))["retries"].rows() == [(1, "edge")]
 
 
 def test_own_errors_must_be_a_tuple_of_names():
