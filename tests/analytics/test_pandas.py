@@ -414,7 +414,7 @@ def test_calls_with_other_headings_or_times_are_not_misread(columns):
     has_failure = "status" in columns or "outcome" in columns
     assert calls["duration"].to_list() == [0.25, 0.25]
     assert calls["start"].diff()[1] == pytest.approx(1)
-    assert (calls["outcome"] != "ok").to_list() == [False, has_failure]
+    assert (calls["outcome"] != "ok").to_list() == ([False, True] if has_failure else [None] * 2)
 
 
 @pytest.mark.parametrize("others", [{"status": [500]}, {"outcome": [500]}])

@@ -91,6 +91,17 @@ def test_comparison_finds_no_change_of_errors(run, form):
     assert lab.compare(failing.with_columns(outcome=pl.lit("ok")), failing).regressions
 
 
+def test_comparison_leaves_known_failures_out_of_latency(run):
+    is_slow = pl.col("time") > 50
+    failing = selected(run).with_columns(
+        outcome=pl.when(is_slow).then(pl.lit("timeout")).otherwise(pl.lit("ok")),
+        duration=pl.when(is_slow).then(30).otherwise("duration"),
+    )
+    frame = lab.compare(selected(run), failing).frame
+    assert frame.filter(metric="p50")["after"].item() == pytest.approx(MEDIAN)
+    assert frame.filter(metric="error_rate")["before"].to_list() == [None]
+
+
 def test_declared_failures_decide_every_outcome(run):
     for imported in run, lab.read(partly_known(run)):
         declared = imported.with_failures(pl.col("duration") > 0.0555)

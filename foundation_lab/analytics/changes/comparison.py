@@ -25,7 +25,6 @@ from foundation_lab.recording.events import Events
 from foundation_lab.recording.failures.cautions import cautions_on_failures
 from foundation_lab.recording.missing_data import gaps_in
 from foundation_lab.recording.time_arguments import require_comparable
-from foundation_lab.recording.unknown_outcomes import lacks_outcomes
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
@@ -154,10 +153,8 @@ def _of_requests(
     before: Any, after: Any, by: str | Sequence[str] | None, criteria: Criteria
 ) -> Changes:
     """Compare dataframes, imports or periods, which only the search can do."""
-    found = changed_slices(populations_of(before, after, by), criteria)
-    without_outcomes = tuple(
-        name for name, side in zip(NAMES, (before, after), strict=True) if lacks_outcomes(side)
-    )
+    sides = populations_of(before, after, by)
+    found = changed_slices(sides, criteria)
     on_data = (
         prefixed(f"{name}: ", caution)
         for name, side in zip(NAMES, (before, after), strict=True)
@@ -165,7 +162,7 @@ def _of_requests(
         for caution in (*gaps_in(side.facts).values(), *cautions_on_failures(side))
     )
     notes = (*found.notes, *on_data, *_on_other_work(before, after))
-    return replace(found, notes=notes, _without_outcomes=without_outcomes)
+    return replace(found, notes=notes, _error_rates=sides.error_rates)
 
 
 def _is_whole_run(side: object) -> bool:
@@ -226,6 +223,5 @@ def _together(results: Sequence[Changes]) -> Changes:
         settings=every("settings"),
         _overview=Overview.together(overviews) if overviews else None,
         _thresholds=results[0]._thresholds,
-        _without_outcomes=distinct("_without_outcomes"),
         _advisories=distinct("_advisories"),
     )

@@ -98,10 +98,10 @@ def metrics_frame(result: Changes) -> pl.DataFrame:
         metric = METRIC_OF_MEASURE.get(one.measure, one.measure)
         is_significant = one in result.findings or (one in result.overall and one._is_clear)
         rows.append((one.setting, one.slice, metric, one.before, one.after, is_significant))
-    frame, is_known = _frame(rows), pl.col("metric") != "error_rate"
-    for side in result._without_outcomes:
-        frame = frame.with_columns(pl.when(is_known).then(side), pl.col("significant") & is_known)
-    return frame.unique(["setting", "stream", "metric"], keep="first", maintain_order=True)
+    if None in result._error_rates and result.overall:  # shown, though they cannot be compared
+        whole = result.overall[0]
+        rows.append((whole.setting, whole.slice, "error_rate", *result._error_rates, False))
+    return _frame(rows).unique(["setting", "stream", "metric"], keep="first", maintain_order=True)
 
 
 def metrics_table(result: Changes) -> Table:

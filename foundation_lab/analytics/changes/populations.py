@@ -37,7 +37,7 @@ from foundation_lab.recording.texts.redaction import is_shown
 from foundation_lab.recording.traces import routes
 from foundation_lab.recording.traces.attribute_names import copies_in
 from foundation_lab.recording.traces.attributes import with_attribute_columns
-from foundation_lab.recording.unknown_outcomes import lacks_outcomes
+from foundation_lab.recording.unknown_outcomes import have_failed, lacks_outcomes
 from foundation_lab.recording.work.kinds import (
     OBSERVED,
     PROCESSES,
@@ -94,6 +94,7 @@ class Populations:
         is_shared: Whether both sides have the stream of each request, or ``None`` if they share
             all. The other requests count only as traffic.
         are_named: Whether the user named the `labels`.
+        error_rates: Those of the sides as they were given, or ``None`` where it is unknown.
     """
 
     side: np.ndarray
@@ -109,6 +110,7 @@ class Populations:
     in_model_time: bool = False
     is_shared: np.ndarray | None = None
     are_named: bool = False
+    error_rates: tuple[float | None, float | None] = (None, None)
 
     @property
     def calmer(self) -> int:
@@ -166,9 +168,8 @@ def populations_of(
         )
     side = np.repeat([BEFORE, AFTER], [len(first), len(second)])
     rows = _with_routes(pl.concat([first, second], how="diagonal_relaxed"), side)
-    has_outcomes = all("outcome" in each and each["outcome"].count() for each in (first, second))
-    has_outcomes &= not (lacks_outcomes(first) or lacks_outcomes(second))
-    failed = (rows["outcome"] != "ok").fill_null(value=False).to_numpy() if has_outcomes else None
+    error_rates = _error_rate(first), _error_rate(second)
+    failed = have_failed(rows).to_numpy() if "outcome" in rows else np.zeros(len(rows), dtype=bool)
     duration = rows["duration"].fill_null(np.nan).to_numpy()
     if by is None:
         names = _usual_labels(rows.drop(_second_names(first, second)))
@@ -188,8 +189,9 @@ def populations_of(
     is_sampled_alike = sample_rates[BEFORE] == sample_rates[AFTER]
     return Populations(
         side=side,
-        duration=duration if failed is None else np.where(failed, np.nan, duration),
-        failed=failed,
+        duration=np.where(failed, np.nan, duration),
+        failed=None if None in error_rates else failed,
+        error_rates=error_rates,
         labels=pl.DataFrame([rows[name].cast(pl.String) for name in names]).rechunk(),
         private=_private(names, before, after) if by is None else (),
         strata=rows.select(strata).rechunk(),
@@ -364,6 +366,12 @@ def _overlap(first: np.ndarray, second: np.ndarray) -> bool:
     """Return whether two series of times share more than half of the shorter one's period."""
     shared = min(first[-1], second[-1]) - max(first[0], second[0])
     return bool(shared > min(np.ptp(first), np.ptp(second)) / 2)
+
+
+def _error_rate(rows: pl.DataFrame) -> float | None:
+    if "outcome" not in rows or not rows["outcome"].count() or lacks_outcomes(rows):
+        return None
+    return int(have_failed(rows).sum()) / rows["outcome"].count()
 
 
 def _sample_rate(side: object) -> float:
