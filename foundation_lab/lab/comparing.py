@@ -7,16 +7,13 @@ from typing import Any
 
 from foundation_lab._interface.garbage import RareCollections
 from foundation_lab._interface.suggestions import explains_keywords
-from foundation_lab.analytics.changes.comparison import changes_among
+from foundation_lab.analytics.changes.comparison import as_side, changes_among
 from foundation_lab.analytics.changes.criteria import MEASURES, Criteria
 from foundation_lab.analytics.changes.populations import NAMES
 from foundation_lab.analytics.changes.result import Changes
 from foundation_lab.analytics.runs import Sweep
-from foundation_lab.recording import dataframes
-from foundation_lab.recording.frame_logs import is_of_a_run
 from foundation_lab.recording.inputs import opened_result
 from foundation_lab.recording.time_arguments import require_comparable
-from foundation_lab.tables.roles.log_columns import LogColumns
 
 
 @explains_keywords
@@ -135,10 +132,8 @@ def compare(
         significant is `undecided`. Sweeps with only one seed are compared like their runs.
     """
     criteria = Criteria.of(measures, confidence, min_change)
-    runs = {
-        name: _as_requests(opened_result(side))
-        for name, side in _named(before, after, others).items()
-    }
+    runs = {name: opened_result(side) for name, side in _named(before, after, others).items()}
+    runs = {name: as_side(side) for name, side in runs.items()}
     sweeps = [side for side in runs.values() if isinstance(side, Sweep)]
     if len(sweeps) == len(runs) <= len(NAMES):
         from foundation_lab.experiments.comparison.changes import changes_in_sweeps  # noqa: PLC0415  (slow)
@@ -168,19 +163,3 @@ def _named(before: Any, after: Any, others: Sequence[Any]) -> dict[str, Any]:
     if others:
         return {f"run {number}": run for number, run in enumerate([before, after, *others], 1)}
     return {"before": before} if after is None else {"before": before, "after": after}
-
-
-def _as_requests(side: Any) -> Any:
-    """Import the logs that the opener leaves: those without statuses, or with a bare `duration`."""
-    if not dataframes.is_frame(side) or dataframes.series_name(side) is not None:
-        return side
-    names = dataframes.to_polars(side.head(0)).columns
-    if "outcome" in names:
-        return side
-    from foundation_lab.formats import read  # noqa: PLC0415  (an add-on, loaded on demand)
-
-    if "duration" not in names:
-        return read(side)
-    log = LogColumns.of(dataframes.to_polars(side))
-    is_whole_log = log.is_log and log.time and not is_of_a_run(log.rows)
-    return read(log.rows, unit="s") if is_whole_log else side

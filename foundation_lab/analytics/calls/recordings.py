@@ -1,7 +1,8 @@
-"""A frame of calls as a recording, for `investigate` and the charts of calls."""
+"""The reader of a frame of calls, for `lab.compare`, `investigate` and the charts of calls."""
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from datetime import datetime
 from typing import Any, Final, TypeAlias
 
@@ -10,7 +11,13 @@ import polars as pl
 from foundation_lab.analytics.arguments import require_finite_times
 from foundation_lab.analytics.calls.call_trees import requests
 from foundation_lab.analytics.calls.periods import require_one_row_per_call
-from foundation_lab.analytics.frames import Timed, durations_fit, series_as_durations
+from foundation_lab.analytics.frames import (
+    Timed,
+    durations_fit,
+    has_time,
+    series_as_durations,
+    with_time_index,
+)
 from foundation_lab.analytics.subjects import refuse_several
 from foundation_lab.recording import dataframes
 from foundation_lab.recording.calls import ROOT_COLUMNS, SCHEMA
@@ -65,7 +72,6 @@ def as_recording(calls: Calls) -> Recording:
             f"Expected a recording or a dataframe of calls, got {type(calls).__name__}. Use "
             "lab.run or formats.read to get a recording."
         )
-    require_one_row_per_call(calls)
     first = dataframes.to_polars(calls.head(1))
     if first.is_empty():
         return Recording([], Facts(name="calls", files=_FILES))
@@ -74,14 +80,72 @@ def as_recording(calls: Calls) -> Recording:
             "This dataframe contains events, not calls. Pass the recording itself, or "
             "recording.calls."
         )
-    if _needs_import(dataframes.to_polars(series_as_durations(calls))):
-        return imported_work(calls)
+    if isinstance(imported := imported_if_needed(calls), Recording):
+        return imported
     rows, start = _in_seconds(calls)
     rows = without_old_mark(calls, rows)
     has_outcomes = "outcome" in rows.columns and not lacks_outcomes(rows)
     notes = () if has_outcomes else (EMPTY_OUTCOMES,)
     rows = _completed(rows)
     return Recording([_part(rows)], _facts(rows, start, calls, notes))
+
+
+def imported_if_needed(calls: Calls, *, as_rows: bool = False) -> Calls:
+    """Import a frame that has other headings or outcomes than a run's, and return others as given.
+
+    Pass `as_rows` if it is for `calls_in_seconds`, where a bare `duration` is in seconds, and an
+    outcome may be missing.
+
+    Raises:
+        ValueError: It needs an import, but has no times.
+    """
+    require_one_row_per_call(calls)
+    rows = dataframes.to_polars(series_as_durations(calls))
+    known = rows.drop_nulls("outcome") if as_rows and "outcome" in rows.columns else rows
+    if known.is_empty() or not _needs_import(known):
+        return calls
+    if (
+        has_time(rows)
+        or LogColumns.of(rows).time
+        or {"duration", "outcome"}.isdisjoint(rows.columns)
+    ):
+        is_bare = as_rows and rows.schema.get("duration", pl.Null).is_numeric()
+        return imported_work(rows.rename({"duration": "duration_s"}) if is_bare else calls)
+    given = rows["outcome"].drop_nulls().unique(maintain_order=True) if "outcome" in rows else ()
+    if unknown := [each for each in given if each not in OUTCOMES]:
+        raise ValueError(
+            f"Unknown outcome {unknown[0]!r}. Expected one of: {', '.join(OUTCOMES)}. To convert "
+            "status codes and other labels, add a column with the time of each request."
+        )
+    return calls
+
+
+def calls_in_seconds(calls: Calls) -> pl.DataFrame:
+    """Return the rows of a frame with `duration` and any `time` in seconds; dates count from 1970.
+
+    Unlike `as_recording`, this keeps all other columns, and accepts rows that have only an order.
+    """
+    rows = with_time_index(dataframes.to_polars(series_as_durations(calls)), calls)
+    if rows.is_empty():
+        return rows
+    if {"duration", "outcome"}.isdisjoint(rows.columns):
+        return as_recording(calls).requests
+    if "duration" not in rows.columns or not rows["duration"].count():
+        rows = rows.with_columns(duration=pl.lit(None, pl.Float64))
+    timed = _timed(rows if has_time(rows) else rows.with_row_index("time"))
+    found = timed.rows.select(pl.exclude("^__.*$"))
+    if not has_time(rows):
+        return found.drop("time")
+    since = 0.0 if timed.origin is None else pl.lit(timed.origin).dt.epoch("us") / 1e6
+    return found.with_columns(pl.col("time") + since)
+
+
+def _timed(calls: Calls, edges: Sequence[str] = ()) -> Timed[Any]:
+    columns = dataframes.to_polars(calls.head(1)).columns
+    also = [name for name in edges if name in columns]
+    timed = Timed.of(calls, column="duration" if "duration" in columns else None, also=also)
+    require_finite_times(timed.rows["time"], timed.name)
+    return timed
 
 
 def _needs_import(rows: pl.DataFrame) -> bool:
@@ -100,11 +164,7 @@ def _needs_import(rows: pl.DataFrame) -> bool:
 
 def _in_seconds(calls: Calls) -> tuple[pl.DataFrame, datetime | None]:
     """Return calls with `start`, `time` and `duration` in seconds, and the date of second 0."""
-    given = series_as_durations(calls)
-    columns = dataframes.to_polars(given.head(1)).columns
-    edges = [name for name in ("start", "end") if name in columns]
-    timed = Timed.of(given, column="duration" if "duration" in columns else None, also=edges)
-    require_finite_times(timed.rows["time"], timed.name)
+    timed = _timed(series_as_durations(calls), ("start", "end"))
     rows = _with_start_and_end(timed.rows.select(pl.exclude("^__.*$")), timed.name)
     first = rows.select(pl.min_horizontal("start", "time").min()).item()
     if timed.origin is not None or first < _EPOCH:

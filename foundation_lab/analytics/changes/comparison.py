@@ -7,6 +7,7 @@ from dataclasses import replace
 from itertools import chain
 from typing import TYPE_CHECKING, Any
 
+from foundation_lab.analytics.calls.recordings import imported_if_needed
 from foundation_lab.analytics.changes.changed_metrics import Overview
 from foundation_lab.analytics.changes.criteria import MEASURES, Criteria
 from foundation_lab.analytics.changes.objectives import Flip, Objectives
@@ -21,10 +22,12 @@ from foundation_lab.analytics.objectives.table import UNITS
 from foundation_lab.analytics.subjects import other_work
 from foundation_lab.prose import Note, code, plain, prefixed, sentence
 from foundation_lab.recording.advisories import advisories_on
+from foundation_lab.recording.dataframes import is_frame, to_polars
 from foundation_lab.recording.events import Events
 from foundation_lab.recording.failures.cautions import cautions_on_failures
 from foundation_lab.recording.missing_data import gaps_in
 from foundation_lab.recording.time_arguments import require_comparable
+from foundation_lab.recording.work.kinds import kind_of_rows
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
@@ -40,8 +43,15 @@ def changes_between(
     min_change: float | str | None = None,
 ) -> Changes:
     """Return what changed between two runs, periods or dataframes; `lab.compare` has the rules."""
-    runs = dict(zip(NAMES, (before, after), strict=True))
+    runs = dict(zip(NAMES, map(as_side, (before, after)), strict=True))
     return changes_among(runs, by, Criteria.of(measures, confidence, min_change))
+
+
+def as_side(given: Any) -> Any:
+    """Return an input with a log imported. Other work, such as sessions, keeps its kind."""
+    if not is_frame(given) or kind_of_rows(to_polars(given)):
+        return given
+    return imported_if_needed(given, as_rows=True)
 
 
 def changes_among(

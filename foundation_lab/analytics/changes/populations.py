@@ -11,14 +11,8 @@ from typing import Any, Final
 import numpy as np
 import polars as pl
 
-from foundation_lab.analytics.arguments import group_columns, require_numbers
-from foundation_lab.analytics.calls.periods import require_one_row_per_call
-from foundation_lab.analytics.frames import (
-    has_time,
-    series_as_durations,
-    time_column,
-    with_time_index,
-)
+from foundation_lab.analytics.arguments import group_columns
+from foundation_lab.analytics.calls.recordings import calls_in_seconds
 from foundation_lab.analytics.subjects import (
     in_model_time,
     lack_of_calls,
@@ -49,7 +43,6 @@ from foundation_lab.recording.work.kinds import (
     without_outcomes,
 )
 from foundation_lab.recording.work.rows import TIME_UNIT
-from foundation_lab.telemetry.call_parts import OUTCOMES
 
 BEFORE, AFTER = 0, 1
 NAMES: Final = ("before", "after")
@@ -224,32 +217,20 @@ def _rows(
         if source.clock.start is not None:  # each recording counts its seconds from 0
             rows = rows.with_columns(pl.col("time") + source.clock.start.timestamp())
     else:
-        rows = with_time_index(dataframes.to_polars(series_as_durations(source)), source)
-        require_one_row_per_call(source)
+        rows = calls_in_seconds(source)
         rows = pl.DataFrame([each for each in rows.iter_columns() if not each.dtype.is_nested()])
     if rows.is_empty():
         raise ValueError(
             ": ".join(filter(None, [f"The {name!r} side has no requests", lack_of_calls(source)]))
         )
-    if not {"duration", "outcome"} & set(rows.columns):
-        raise ValueError(
-            f"The {name!r} dataframe needs a 'duration' or 'outcome' column. Rename its columns, "
-            "or use formats.read_calls(frame) to detect them."
-        )
-    rows = rows.with_columns(pl.col(pl.Categorical, pl.Enum, pl.Boolean).cast(pl.String))
-    if "outcome" in rows.columns:
-        _require_outcomes(rows["outcome"], name)
-    rows = rows.with_columns(duration=_durations(rows, source))
-    if not has_time(rows):
+    duration = pl.col("duration").cast(pl.Float64)
+    rows = rows.with_columns(
+        pl.col(pl.Categorical, pl.Enum, pl.Boolean).cast(pl.String),
+        duration=pl.when(duration >= 0).then(duration),  # proxies log -1 if there was no answer
+    )
+    if "time" not in rows.columns or rows["time"].is_sorted():
         return rows
-    times = _seconds(time_column(rows, "time"))
-    if not times.is_finite().fill_null(value=False).all():
-        raise ValueError(
-            f"The {name!r} dataframe has missing or infinite times in column {times.name!r}. Drop "
-            "those rows first."
-        )
-    rows = rows.with_columns(time=times)
-    return rows if times.is_sorted() else rows.sort("time", maintain_order=True)
+    return rows.sort("time", maintain_order=True)
 
 
 def _within(rows: pl.DataFrame, run: Events, period: Period | None) -> pl.DataFrame:
@@ -265,31 +246,6 @@ def _main_rows(run: Events) -> pl.DataFrame:
     if rows.is_empty() and has_entities(run) and not obstacle_to_derived_work(run, PROCESSES):
         return Work(PROCESSES, run).ended
     return rows
-
-
-def _require_outcomes(outcomes: pl.Series, name: str) -> None:
-    given = outcomes.drop_nulls().unique(maintain_order=True)
-    if unknown := [each for each in given if each not in OUTCOMES]:
-        raise ValueError(
-            f"Unknown outcome {unknown[0]!r} in the {name!r} dataframe. Expected one of: "
-            f"{', '.join(OUTCOMES)}. Use formats.read_calls(frame) to convert status codes and "
-            "other labels."
-        )
-
-
-def _durations(rows: pl.DataFrame, source: object) -> pl.Series:
-    if "duration" not in rows.columns or not rows["duration"].count():
-        return pl.Series(dtype=pl.Float64).clear(len(rows))
-    if rows["duration"].dtype != pl.Duration:
-        require_numbers(rows, "duration", "duration", source)
-    seconds = _seconds(rows["duration"])
-    return seconds.set(seconds < 0, None)  # proxies log -1 for a request without an answer
-
-
-def _seconds(values: pl.Series) -> pl.Series:
-    if values.dtype == pl.Duration:
-        return dataframes.in_seconds(values)
-    return values.dt.epoch("us") / 1e6 if values.dtype.is_temporal() else values.cast(pl.Float64)
 
 
 def _with_routes(rows: pl.DataFrame, side: np.ndarray) -> pl.DataFrame:

@@ -216,6 +216,16 @@ def test_the_result_says_what_it_could_not_compare():
     assert "routes have no earlier durations" in str(compare(BEFORE, renamed))
 
 
+@pytest.mark.parametrize(("good", "bad"), [(200, 503), ("success", "failure")])
+def test_other_words_for_outcomes_are_read_as_in_a_log(good, bad):
+    worded = pl.when(outcome="ok").then(pl.lit(good)).otherwise(pl.lit(bad)).alias("outcome")
+    sides = BEFORE, slower(AFTER, 2, pod="b")
+    found, expected = compare(*(side.with_columns(worded) for side in sides)), compare(*sides)
+    assert found.table.select("measure", "slice").equals(expected.table.select("measure", "slice"))
+    assert found.regressions
+    assert "errors" in found.measures
+
+
 def test_values_stay_text_in_html_and_in_terminals():
     odd = pl.col("pod").replace("b", "<i>\x1b")
     result = compare(BEFORE.with_columns(odd), slower(AFTER, 2, pod="b").with_columns(odd))
@@ -227,8 +237,8 @@ def test_values_stay_text_in_html_and_in_terminals():
     ("after", "options", "message"),
     [
         (AFTER.clear(), {}, "'after' side has no requests"),
-        (AFTER.select("time"), {}, "no column contains call durations"),
-        (AFTER.with_columns(outcome=200), {}, "outcome 200"),
+        (AFTER.select("time"), {}, "needs a 'duration' or 'outcome'"),
+        (AFTER.drop("time").with_columns(outcome=200), {}, "outcome 200"),
         (AFTER, {"by": "pods"}, "Did you mean 'pod'"),
         (AFTER, {"measures": ["speed"]}, "one or more of: latency"),
         (AFTER, {"confidence": 95}, "> 0 and < 1"),
