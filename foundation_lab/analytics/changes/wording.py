@@ -61,12 +61,12 @@ def headline(found: Overview, *, is_identical: bool) -> str:
     elif found.is_inconclusive:
         named = [found.doubts[0]]
         text = f"the result is inconclusive: {_doubt(named[0], found.write)}"
+    elif is_identical:
+        text = "every stream behaved identically"
+    elif any(row.thresholds.scope for row in found.rows):
+        text = "no metric changed by enough to count"
     else:
-        text = (
-            "every stream behaved identically"
-            if is_identical
-            else "no metric changed significantly"
-        )
+        text = "no metric changed significantly"
     setting = (named[0].row if named else found.rows[0]).setting if found.rows else ""
     setting = skip.setting if skip else setting
     if named or skip or len({row.setting for row in found.rows}) == 1:
