@@ -83,6 +83,18 @@ def is_miss(problem: str | None) -> TypeGuard[Gap]:
     return isinstance(problem, Gap) and problem.is_miss
 
 
+def may_be_missed(streams: Iterable[Client], objectives: Sequence[Verdict]) -> bool:
+    """Return whether any stream of a run stalled, or may have lost more than its strictest limit.
+
+    Otherwise none of its `uncovered_losses` `is_miss`, and they need not be traced.
+    """
+    tolerance = _Cover([Outcome(verdicts=tuple(objectives))], ()).least_tolerance
+    return any(
+        work.standstill is not None or _lost(work, at_worst=True) > tolerance * work.count
+        for work in streams
+    )
+
+
 def uncovered_losses(runs: Collection[Outcome], limits: Sequence[Limit]) -> list[str]:
     """Return at most one caution per stream, with the limit that would cover it."""
     cover = _Cover(runs, limits)
@@ -202,9 +214,15 @@ class _Cover:
         for bounds in (*map(self.on, totals), self.on(*_OF_ALL_WORK), self.bounds):
             if shares := [each.tolerance for each in bounds if each.tolerance is not None]:
                 return min(shares)
+        return self.least_tolerance
+
+    @property
+    def least_tolerance(self) -> float:
+        """The smallest share that any limit lets fail."""
+        shares = (each.tolerance for each in self.bounds if each.tolerance is not None)
         # A limit on p99 lets 1 % of the work take for ever, which is as good as failing.
         tails = (1 - (names.quantile_of(each.key) or 0) for each in self.bounds)
-        return min([_WITHOUT_A_LIMIT, *tails])
+        return min([_WITHOUT_A_LIMIT, *shares, *tails])
 
 
 # -- Streams ---------------------------------------------------------------------------------------

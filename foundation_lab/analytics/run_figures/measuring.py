@@ -144,6 +144,14 @@ def objectives_of(run: Events | Aggregates) -> tuple[objectives.Verdict, ...]:
     return objectives.objectives_of_totals(run.facts, clients, total)
 
 
+def streams_in(run: Recording) -> list[Client]:
+    """Return the totals of each stream of an outcome, in a fraction of the time that it takes."""
+    clients = Account(Work(REQUESTS, run), run.facts.warm_up).groups if has_clients(run) else ()
+    consumers = consumers_of(run, Layout.of(run.facts.scenario), clients=())
+    kinds, _ = _kinds(run)
+    return [*clients, *(jobs for jobs, _ in consumers), *(each.total for each in kinds)]
+
+
 def figures_in(result: object) -> Outcome:
     """Return what a model's result measures, without the events that it is made of."""
     outcome = Outcome()
@@ -372,8 +380,12 @@ def _add_findings(outcome: Outcome, run: Recording, *, is_judged: bool) -> None:
     outcome.advisories = advisories_on(run)
     outcome.protocols = _protocols(outcome, run)
     outcome.outermost = _outermost(run)
-    if is_judged or outcome.verdicts or outcome.journeys:
+    is_judged = bool(is_judged or outcome.verdicts or outcome.journeys)
+    # `best` may bring limits later, and must not take an attempt that a request made good for lost.
+    attempts = (work for kind, work in outcome.kinds if kind.is_own or kind.name == SESSIONS.name)
+    if is_judged or (outcome.clients and any(work.failed for work in attempts)):
         _add_traces(outcome, run)
+    if is_judged:
         outcome.freezes = tuple(freezes_in(run))
         outcome.user_seconds = user_seconds_in(run)
 

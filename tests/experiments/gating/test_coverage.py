@@ -182,6 +182,11 @@ def test_attempts_inside_work_that_succeeded_only_warn(changes):
     assert (missed(verdicts), metrics) == ([], ["attempt.success"])
 
 
+def test_best_does_not_take_an_attempt_for_lost_work():
+    results = lab.sweep(attempts, seeds=1, until=60, workers=0, progress=False)
+    assert results.best("success", at_least=USUAL).settings == [{}]
+
+
 def test_spans_of_an_application_count_unless_they_are_inside_others():
     def application(is_nested):
         with lab.record() as runs:
