@@ -369,6 +369,7 @@ def _run_script(
     with saving.reserved(f"{script.stem}-{seed}-{digest[:8]}") as output:
         # The summary has the cautions, so they need no warning.
         with (
+            warnings_said(),
             catch_warnings(action="ignore", category=LostWait),
             chdir(Path.cwd()),
             redirect_stdout(sys.stderr if saving.as_json else sys.stdout),

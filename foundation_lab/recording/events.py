@@ -156,7 +156,7 @@ class Events:
             return pl.DataFrame(schema=SPINE).lazy()
         spine = self._query([part.spine() for part in self._parts])
         for name, facts in self._tables.items():
-            if "duration" in facts.may_be_numeric and "duration" in self._numeric_texts(name):
+            if "duration" in facts.numeric and "duration" in self._numeric_texts(name):
                 durations = self.lazy_table(StoredName(name)).select("sequence", "duration")
                 spine = spine.update(durations.cast({"duration": pl.Float64}), on="sequence")
         return spine
@@ -306,7 +306,7 @@ class Events:
                     facts.deterministic,
                     tuple(sorted({*before.json, *facts.json})),
                     facts.call_part,
-                    tuple(sorted({*before.may_be_numeric, *facts.may_be_numeric})),
+                    tuple(sorted({*before.numeric, *facts.numeric})),
                 )
         return dict(sorted(known.items()))
 
@@ -1012,7 +1012,7 @@ class Events:
 
         def find() -> dict[str, NumericText]:
             texts, found = self._as_stored(name).lazy_table(StoredName(name)), {}
-            for field in self._tables[name].may_be_numeric:
+            for field in self._tables[name].numeric:
                 if (reading := NumericText.of(texts.select(field))) is None:
                     continue
                 found[field] = reading
@@ -1038,7 +1038,7 @@ class Events:
         if self.facts.files:
             return name in IMPORTED and has_placeholders(self.facts)
         is_built_in = name.startswith(f"{NAMESPACE}.") and name in catalogue
-        return bool(self._tables[name].may_be_numeric) and not is_built_in
+        return bool(self._tables[name].numeric) and not is_built_in
 
     def _columns(self, name: str | None, wanted: Sequence[str] | None = None) -> pl.Schema:
         """Return the types of some or all columns of an event's frame, or of `events`."""

@@ -493,8 +493,8 @@ class TableFacts(msgspec.Struct, frozen=True):
             excluded.
         json: The fields stored as JSON text, such as mappings.
         call_part: The part of the event in a call, for processes that lack its class.
-        numeric: The `json` fields that began with a `Decimal` or `timedelta`; ``None`` up to
-            version 0.11.0, where only their text shows it.
+        numeric: The `json` fields that began with a `Decimal` or `timedelta`. Files up to version
+            0.11.0 do not say, so their frames keep the text.
     """
 
     rows: int
@@ -502,12 +502,7 @@ class TableFacts(msgspec.Struct, frozen=True):
     deterministic: bool = True
     json: tuple[str, ...] = ()
     call_part: CallPart | None = None
-    numeric: tuple[str, ...] | None = None
-
-    @property
-    def may_be_numeric(self) -> tuple[str, ...]:
-        """The fields whose JSON text may stand for numbers."""
-        return self.json if self.numeric is None else self.numeric
+    numeric: tuple[str, ...] = ()
 
 
 class Manifest(msgspec.Struct, frozen=True):

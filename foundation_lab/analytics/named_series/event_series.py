@@ -10,7 +10,7 @@ from foundation_lab.analytics.arguments import group_columns
 from foundation_lab.analytics.usage.reading import period_of
 from foundation_lab.errors import UnknownName, nearest
 from foundation_lab.prose import code
-from foundation_lab.recording.storage.numbers import numbers_of
+from foundation_lab.recording.storage.numbers import are_durations, numbers_of
 from foundation_lab.recording.work.custom_events import own_work_of
 from foundation_lab.recording.work.deliveries import handler_starts
 from foundation_lab.telemetry.event import NAMESPACE
@@ -70,7 +70,7 @@ def event_series(run: Events, name: str, by: Sequence[str] = ()) -> EventSeries:
     units = {run.tables[table].units.get(field) for table in _tables(run, event)}
     is_of_span = field == "duration" and "span_id" in events.columns
     texts = (run._numeric_texts(table).get(field) for table in _tables(run, event))
-    is_timedelta = any(each.is_duration for each in texts if each)
+    is_timedelta = any(each.is_duration for each in texts if each) or are_durations(events[field])
     unit = SECONDS if SECONDS in units or is_of_span or is_timedelta else NUMBER
     missing, total = len(rows) - len(known), count_text(len(rows), "event")
     caution = f"{code(name)} is missing or not a finite number in {missing:,} of {total}"

@@ -76,7 +76,11 @@ def test_saved_run_has_numbers_and_keeps_its_digest(run, is_old, tmp_path):
             del table["numeric"]
         path.write_text(json.dumps(manifest), encoding="utf-8")
     loaded = lab.load(lab.load(path.parent).save(tmp_path / "again"))
-    assert fields_in(loaded.frame("shop.paid")) == EXPECTED
+    if is_old:  # it does not say which texts were numbers, so only analyses parse them
+        assert loaded.frame("shop.paid")["decimal"].dtype == pl.String
+        assert lab.percentiles(loaded, series="shop.paid.decimal").frame["max"].item() == 49.5
+    else:
+        assert fields_in(loaded.frame("shop.paid")) == EXPECTED
     loaded.verify()
     assert loaded.digest == DIGEST
 
