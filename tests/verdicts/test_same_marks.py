@@ -13,6 +13,9 @@ from foundation_lab import lab
 from tests.verdicts.numbers import NUMBERS
 
 UNTIL = 30
+LUCKY_BASELINE = 27
+"""In this system, only 1 of the first 20 requests fails without the fault."""
+
 CLIENTS = ("web", "app")
 COLUMNS = ("error_rate", "p50", "mean", "p99")
 
@@ -49,7 +52,9 @@ def marked_streams(frame):
 
 
 @pytest.mark.grid
-@pytest.mark.parametrize("number", range(NUMBERS.start // 4, NUMBERS.stop // 4))
+@pytest.mark.parametrize(
+    "number", sorted({*range(NUMBERS.start // 4, NUMBERS.stop // 4), LUCKY_BASELINE})
+)
 def test_one_threshold_gives_every_verb_the_same_marks(number):
     draw = Random(f"marks {number}")
     kind, counts = ("latency", "errors")[number % 4 // 2], number % 2 == 0

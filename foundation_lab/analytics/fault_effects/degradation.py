@@ -144,6 +144,9 @@ def _is_large_and_clear(
 def _is_large(pair: Pair, measure: Measure, before: np.ndarray, after: np.ndarray) -> np.ndarray:
     if measure == "tail":  # fewer outliers do not reach the p99
         return np.asarray(after - before > TAIL)
+    if measure == "errors" and pair.thresholds.harm > TOLERANCE:
+        # A rise from 15 % to 40 % must not look eightfold where 1 of 20 happened to fail before.
+        before = np.maximum(before, pair.whole.before.failures / max(pair.whole.before.judged, 1))
     if measure == "latency":  # its levels are logarithms
         before, after = np.exp(before), np.exp(after)
     # No `min_change` excuses work that hangs or stops.
