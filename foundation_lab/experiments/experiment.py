@@ -17,16 +17,9 @@ from typing import Any, Final, NamedTuple, Self, cast
 import numpy as np
 
 from foundation_lab._interface.interrupts import heeding_interrupts
+from foundation_lab.analytics.judging.limits import Limit, limits_of, require_values, warn_of_units
 from foundation_lab.analytics.run_figures.journeys import Wanted, is_plain, wanted_for
-from foundation_lab.analytics.run_figures.metrics import (
-    MET,
-    Limit,
-    Limits,
-    limits_of,
-    metric_named,
-    require_values,
-    warn_of_units,
-)
+from foundation_lab.analytics.run_figures.metrics import MET, metric_named
 from foundation_lab.analytics.run_figures.outcome import Outcome
 from foundation_lab.analytics.run_figures.own_values import collisions
 from foundation_lab.analytics.run_figures.requested import is_only_in_events, unmeasured
@@ -74,6 +67,7 @@ from foundation_lab.output.ownership import RUNS
 from foundation_lab.output.progress import Progress
 from foundation_lab.output.reservation import expanded, uninterrupted
 from foundation_lab.output.scratch import DiskFull
+from foundation_lab.recording.objectives.declaring import Limits
 from foundation_lab.recording.retention import Keep
 from foundation_lab.recording.storage.parquet_folder import versions
 from foundation_lab.simulation.arguments import whole_or_none

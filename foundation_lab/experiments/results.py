@@ -23,13 +23,13 @@ from foundation_lab.analytics.judging.judge import (
     judge_runs,
     with_metrics,
 )
+from foundation_lab.analytics.judging.limits import limits_of, require_values, warn_of_units
 from foundation_lab.analytics.objectives import frame as objective_frame
 from foundation_lab.analytics.run_figures.journeys import OPTION, wanted_for
 from foundation_lab.analytics.run_figures.metrics import (
     MET,
     Metric,
     extra_columns,
-    limits_of,
     metric_named,
     metrics_of_journeys,
     metrics_of_other_kinds,
@@ -38,9 +38,7 @@ from foundation_lab.analytics.run_figures.metrics import (
     names_of_kinds,
     note_on_work,
     percentile_of_sample,
-    require_values,
     usual_metrics,
-    warn_of_units,
 )
 from foundation_lab.analytics.run_figures.outcome import LATENCY, RESULT, RUN_COLUMNS
 from foundation_lab.analytics.streams.marking import USUAL, Thresholds, marks_of
@@ -84,8 +82,8 @@ if TYPE_CHECKING:
 
     import plotly.graph_objects as go
 
+    from foundation_lab.analytics.judging.limits import Limit
     from foundation_lab.analytics.objectives.table import ObjectiveTable
-    from foundation_lab.analytics.run_figures.metrics import Limit, Limits
     from foundation_lab.analytics.run_figures.outcome import Figure, Outcome
     from foundation_lab.charts.drawing.chart import Chart
     from foundation_lab.documents.blocks import Block, Section
@@ -94,6 +92,7 @@ if TYPE_CHECKING:
     from foundation_lab.experiments.forecasts.basis import Basis
     from foundation_lab.experiments.settings import Setting
     from foundation_lab.experiments.single_run import Model
+    from foundation_lab.recording.objectives.declaring import Limits
 
 _MOST_LOSSES: Final = 5
 """The cautions on lost work; the table of objectives has every setting."""

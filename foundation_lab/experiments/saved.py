@@ -19,7 +19,8 @@ from typing import TYPE_CHECKING, Any, Final
 import msgspec
 import polars as pl
 
-from foundation_lab.analytics.run_figures.metrics import MET, Limit
+from foundation_lab.analytics.judging.limits import Limit
+from foundation_lab.analytics.run_figures.metrics import MET
 from foundation_lab.analytics.run_figures.outcome import Outcome
 from foundation_lab.errors import InvalidFile, InvalidRecording
 from foundation_lab.experiments.earlier_outcomes import upgraded

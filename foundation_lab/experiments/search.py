@@ -27,13 +27,9 @@ from foundation_lab.analytics.judging.judge import (
     judge_runs,
     with_metrics,
 )
+from foundation_lab.analytics.judging.limits import Limit, note_on_limits
 from foundation_lab.analytics.objectives.indicators.waiters import too_few_granted
-from foundation_lab.analytics.run_figures.metrics import (
-    Limit,
-    Limits,
-    Metric,
-    note_on_limits,
-)
+from foundation_lab.analytics.run_figures.metrics import Metric
 from foundation_lab.analytics.run_figures.outcome import Outcome
 from foundation_lab.documents.card import Card
 from foundation_lab.documents.cells import OutOf, Worded
@@ -66,6 +62,7 @@ from foundation_lab.experiments.settings import (
 )
 from foundation_lab.prose import Note, code, printable_note, sentence
 from foundation_lab.recording.aggregates.intervals import Interval
+from foundation_lab.recording.objectives.declaring import Limits
 from foundation_lab.units.formatting import count_text
 from foundation_lab.units.quantities import whole
 from foundation_lab.units.values import COUNT, TEXT

@@ -11,7 +11,7 @@ from typing import Any, Final, NamedTuple
 from weakref import WeakKeyDictionary
 
 from foundation_lab._interface.suggestions import explains_keywords
-from foundation_lab.analytics.run_figures.metrics import Limits, names_in
+from foundation_lab.analytics.run_figures.metrics import names_in
 from foundation_lab.errors import InvalidRecording
 from foundation_lab.experiments.experiment import Experiment, next_seeds
 from foundation_lab.experiments.models.source import (
@@ -38,6 +38,7 @@ from foundation_lab.experiments.settings import (
 )
 from foundation_lab.faults.outside import Faults
 from foundation_lab.recording.aggregates.intervals import Interval
+from foundation_lab.recording.objectives.declaring import Limits
 from foundation_lab.recording.retention import Keep
 from foundation_lab.simulation.overrides import warn_of_ignored_overrides
 from foundation_lab.units.model_time import TimeUnit

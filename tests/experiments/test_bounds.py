@@ -5,7 +5,7 @@ import math
 import pytest
 
 from foundation_lab import lab
-from foundation_lab.analytics.run_figures.metrics import Limit
+from foundation_lab.analytics.judging.limits import Limit
 from foundation_lab.measures.open_figures import gap_between
 from foundation_lab.units.values import OpenFigure
 from tests.open_work.brief import brief_drain  # noqa: F401

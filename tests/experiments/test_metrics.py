@@ -5,14 +5,12 @@ import math
 import numpy as np
 import pytest
 
+from foundation_lab.analytics.judging.limits import Limit, limits_of, why_no_limit_is_met
 from foundation_lab.analytics.run_figures.metrics import (
-    Limit,
     Metric,
-    limits_of,
     metric_named,
     metrics_of_other_kinds,
     usual_metrics,
-    why_no_limit_is_met,
 )
 from foundation_lab.analytics.run_figures.outcome import Outcome
 from foundation_lab.analytics.streams.account import Client

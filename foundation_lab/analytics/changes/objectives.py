@@ -108,6 +108,7 @@ class Objectives:
             for target, cell in rows[self.offset + step.after.place].items()
         )
         found = [flip for flip in pairs if _has_flipped(flip.before, flip.after)]
+        found = [flip for flip in found if not self._may_be_an_old_loss(flip)]
 
         def rank(flip: Flip) -> tuple[int, int, int]:
             row = self.offset + flip.step.after.place
@@ -115,6 +116,15 @@ class Objectives:
             return _VERDICTS.index(flip.after.verdict), -flip.after.runs_missed, -met
 
         return sorted(found, key=rank)
+
+    def _may_be_an_old_loss(self, flip: Flip) -> bool:
+        """Return whether the baseline may lack an error rate only because it fails anyway.
+
+        Such a run is not held to its lost work. The table of streams shows whether that changed.
+        """
+        if flip.before.runs or not flip.after.target.metric.endswith(".error_rate"):
+            return False
+        return any(not cell.runs_met for cell in self.table.rows[flip.step.before.place].values())
 
     def headline(self, harm: str = "") -> str:
         """Describe the `flips` of one setting. `harm` is what good news alone would hide."""
@@ -130,7 +140,8 @@ class Objectives:
     def card(self, headline: str) -> Card:
         """Return the table under the headline of the comparison."""
         card = display.card_of(self.table)
-        details = [] if self.flips else ["no objective changed its verdict"]
+        are_alike = len({frozenset(row) for row in self.table.rows}) == 1
+        details = ["no objective changed its verdict"] if are_alike and not self.flips else []
         if not (self.flips or all(step.is_complete for step in self.steps)):
             details = ["these verdicts are not comparable, because a run ended early"]
         if len(self.steps) > 1:

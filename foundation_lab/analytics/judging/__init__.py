@@ -2,6 +2,7 @@
 
 Start with `judge`, which every verb asks.
 
+- `limits`: reads the limits that a caller passes.
 - `single_run`: the verdict of a recording or of aggregates. `run_verdicts` lays it out.
 - `applying`: adds objectives to a recording that already exists.
 - `lost_work`: finds the losses that no limit covers.

@@ -10,9 +10,10 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import Final
 
+from foundation_lab.analytics.judging.limits import Limit
 from foundation_lab.analytics.judging.lost_work import MAYBE_RETRIED, declared_limits
 from foundation_lab.analytics.objectives.judge import Judgement, Reading, objection
-from foundation_lab.analytics.run_figures.metrics import Limit, Metric, names_of_journeys
+from foundation_lab.analytics.run_figures.metrics import Metric, names_of_journeys
 from foundation_lab.analytics.run_figures.outcome import Outcome
 from foundation_lab.recording.objectives import names
 from foundation_lab.recording.work.kinds import JOURNEYS, MODEL_CALLS

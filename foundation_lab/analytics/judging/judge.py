@@ -16,14 +16,10 @@ from functools import cached_property, partial
 from typing import TYPE_CHECKING, NamedTuple, TypeAlias
 
 from foundation_lab.analytics.judging.each_client import ClientLimit
+from foundation_lab.analytics.judging.limits import Limit, why_no_limit_is_met
 from foundation_lab.analytics.judging.lost_work import Gap, is_miss, limits_in, uncovered_losses
 from foundation_lab.analytics.objectives.verdicts import period_of
-from foundation_lab.analytics.run_figures.metrics import (
-    Limit,
-    Metric,
-    metric_named,
-    why_no_limit_is_met,
-)
+from foundation_lab.analytics.run_figures.metrics import Metric, metric_named
 from foundation_lab.errors import UnknownName
 from foundation_lab.units.clock import Clock
 from foundation_lab.units.values import OpenFigure

@@ -18,12 +18,12 @@ from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from typing import Final, NamedTuple, TypeGuard
 
+from foundation_lab.analytics.judging.limits import Limit
 from foundation_lab.analytics.objectives.judge import NOTABLE_SHARE, is_more_than, is_within
 from foundation_lab.analytics.objectives.verdicts import Verdict
 from foundation_lab.analytics.run_figures.consumers import consumer_name
 from foundation_lab.analytics.run_figures.downstream import OF_AGENTS, Traced
 from foundation_lab.analytics.run_figures.journeys import uses_name
-from foundation_lab.analytics.run_figures.metrics import Limit
 from foundation_lab.analytics.run_figures.outcome import Outcome
 from foundation_lab.analytics.streams.account import Client
 from foundation_lab.analytics.streams.backlog import Backlog, is_backlog_in_queue

@@ -10,7 +10,7 @@ from foundation_lab.prose import sentence
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from foundation_lab.analytics.run_figures.metrics import Limit
+    from foundation_lab.analytics.judging.limits import Limit
     from foundation_lab.experiments.cautions.listing import Settings
 
 

@@ -43,10 +43,10 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
     from datetime import timedelta
 
-    from foundation_lab.analytics.run_figures.metrics import Limits
     from foundation_lab.experiments.models.source import Runnable, Source
     from foundation_lab.experiments.settings import Overrides
     from foundation_lab.faults.outside import Faults
+    from foundation_lab.recording.objectives.declaring import Limits
     from foundation_lab.simulation.engine import Simulation
 
 _LONG_SEARCH: Final = 100

@@ -14,7 +14,7 @@ from foundation_lab.units.formatting import first_few, printable, share_text
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
-    from foundation_lab.analytics.run_figures.metrics import Limit
+    from foundation_lab.analytics.judging.limits import Limit
     from foundation_lab.analytics.run_figures.outcome import Outcome
     from foundation_lab.experiments.fault_sweep.criteria import Criteria
     from foundation_lab.experiments.fault_sweep.trial import Trial

@@ -14,13 +14,13 @@ import msgspec
 
 from foundation_lab.analytics.judging.each_client import limits_for_each, same_limit_on
 from foundation_lab.analytics.judging.judge import judge_runs, with_metrics
+from foundation_lab.analytics.judging.limits import Limit
 from foundation_lab.analytics.judging.lost_work import (
     Gap,
     declared_limits,
     limits_in,
 )
 from foundation_lab.analytics.objectives.judge import TOO_LONG
-from foundation_lab.analytics.run_figures.metrics import Limit
 from foundation_lab.analytics.run_figures.outcome import LATENCY
 from foundation_lab.errors import UnknownName
 from foundation_lab.experiments.cautions.failed_runs import on_estimates

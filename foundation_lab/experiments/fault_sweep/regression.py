@@ -17,7 +17,7 @@ from foundation_lab.scenario.inline import is_inline
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
-    from foundation_lab.analytics.run_figures.metrics import Limit
+    from foundation_lab.analytics.judging.limits import Limit
     from foundation_lab.experiments.fault_sweep.cells import Timing
     from foundation_lab.experiments.fault_sweep.search import Finding, Probe
     from foundation_lab.experiments.settings import Overrides

@@ -20,7 +20,7 @@ from foundation_lab.units.formatting import count_text
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Sequence
 
-    from foundation_lab.analytics.run_figures.metrics import Limit
+    from foundation_lab.analytics.judging.limits import Limit
     from foundation_lab.analytics.run_figures.outcome import Outcome
     from foundation_lab.experiments.experiment import Experiment
     from foundation_lab.experiments.fault_sweep.cells import Cell, Timing

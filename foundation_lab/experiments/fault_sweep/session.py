@@ -6,7 +6,8 @@ from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Final
 
-from foundation_lab.analytics.run_figures.metrics import limits_of, metric_named
+from foundation_lab.analytics.judging.limits import limits_of
+from foundation_lab.analytics.run_figures.metrics import metric_named
 from foundation_lab.experiments.fault_sweep import baseline
 from foundation_lab.experiments.fault_sweep.criteria import Criteria
 from foundation_lab.experiments.fault_sweep.meter import Meter
@@ -21,12 +22,13 @@ from foundation_lab.units.formatting import first_few
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
-    from foundation_lab.analytics.run_figures.metrics import Limit, Limits
+    from foundation_lab.analytics.judging.limits import Limit
     from foundation_lab.analytics.run_figures.outcome import Outcome
     from foundation_lab.experiments.experiment import Experiment
     from foundation_lab.experiments.fault_sweep.regression import GateCall
     from foundation_lab.experiments.fault_sweep.runner import Models
     from foundation_lab.experiments.results import Runs
+    from foundation_lab.recording.objectives.declaring import Limits
 
 _MOST_LIMITS: Final = 6
 

@@ -16,19 +16,14 @@ import polars as pl
 
 from foundation_lab._interface.suggestions import explains_options
 from foundation_lab.analytics.judging.each_client import is_general, limits_for_each
+from foundation_lab.analytics.judging.limits import limits_of, note_on_limits
 from foundation_lab.analytics.judging.lost_work import (
     without_limited_resources,
 )
 from foundation_lab.analytics.objectives.judge import TOO_LONG, Reading, objection
 from foundation_lab.analytics.objectives.verdicts import label_of
 from foundation_lab.analytics.run_figures.journeys import wanted_for
-from foundation_lab.analytics.run_figures.metrics import (
-    MET,
-    Limits,
-    limits_of,
-    needs_events,
-    note_on_limits,
-)
+from foundation_lab.analytics.run_figures.metrics import MET, needs_events
 from foundation_lab.analytics.run_figures.outcome import Outcome
 from foundation_lab.analytics.streams.account import ONLY_SUCCESSFUL
 from foundation_lab.documents.blocks import Figure, Listing, Section
@@ -69,6 +64,7 @@ from foundation_lab.prose import plain, sentence
 from foundation_lab.recording.aggregates.intervals import wilson
 from foundation_lab.recording.missing_data import IN_BRIEF, why_end_is_missing
 from foundation_lab.recording.objectives import names
+from foundation_lab.recording.objectives.declaring import Limits
 from foundation_lab.recording.scenario_layout import Layout
 from foundation_lab.recording.work.checks import with_limits_on_checks
 from foundation_lab.recording.work.kinds import JOURNEYS

@@ -10,8 +10,8 @@ import math
 from typing import TYPE_CHECKING, NamedTuple
 
 from foundation_lab.analytics.judging.judge import judge_runs
+from foundation_lab.analytics.judging.limits import why_no_limit_is_met
 from foundation_lab.analytics.run_figures.journeys import uses_name
-from foundation_lab.analytics.run_figures.metrics import why_no_limit_is_met
 from foundation_lab.analytics.run_figures.outcome import BUILT_IN
 from foundation_lab.experiments.bounds import figure_in
 from foundation_lab.experiments.cautions.listing import has_stalled
@@ -25,7 +25,8 @@ from foundation_lab.units.values import OpenFigure
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from foundation_lab.analytics.run_figures.metrics import Limit, Metric
+    from foundation_lab.analytics.judging.limits import Limit
+    from foundation_lab.analytics.run_figures.metrics import Metric
     from foundation_lab.experiments.results import Results, Runs
 
 

@@ -13,7 +13,8 @@ from foundation_lab.recording.aggregates.intervals import Interval
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from foundation_lab.analytics.run_figures.metrics import Limit, Metric
+    from foundation_lab.analytics.judging.limits import Limit
+    from foundation_lab.analytics.run_figures.metrics import Metric
     from foundation_lab.experiments.comparison.verdicts import Direction
     from foundation_lab.experiments.results import Results
 

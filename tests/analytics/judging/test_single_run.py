@@ -83,3 +83,18 @@ def test_background_jobs_of_a_scenario_count_as_in_its_gate(tmp_path):
     assert verdicts(run) == verdicts(lab.gate(run, seeds=1, workers=0))
     assert verdicts(run)["mail.error_rate"] == "missed"
     assert "mail" in lab.overview(run).headline
+
+
+def test_loss_is_a_regression_only_if_it_is_new():
+    def slow(seed=1, service_time=0.01):
+        sim = shop(seed)
+        report = Backend(sim, "reports", service_time=service_time, concurrency=9)
+        Workload(sim, "admin", constant_rate(1), report.request)
+        return sim
+
+    lossy, healthy = (lab.run(shop, until=20, overrides={"error_rate": each}) for each in (0.5, 0))
+    assert lab.compare(healthy, lossy).regressions
+    before, after = (lab.run(slow, until=20, overrides={"service_time": each}) for each in (2, 0.1))
+    assert verdicts(before) == {"p99": "missed"}
+    assert verdicts(after) == {"p99": "met", "web.error_rate": "missed"}
+    assert not lab.compare(before, after).regressions

@@ -2,8 +2,8 @@ import numpy as np
 import pytest
 from msgspec.structs import replace
 
+from foundation_lab.analytics.judging.limits import limits_of
 from foundation_lab.analytics.run_figures.load import Load
-from foundation_lab.analytics.run_figures.metrics import limits_of
 from foundation_lab.analytics.run_figures.outcome import Outcome
 from foundation_lab.recording.aggregates.sketch import Sample
 from tests.experiments.comparison.by_hand import costs, over_n, served

@@ -12,9 +12,9 @@ from bs4 import BeautifulSoup
 from polars.testing import assert_frame_equal
 
 from foundation_lab import Backend, Simulation, Workload, lab, poisson
+from foundation_lab.analytics.judging.limits import Limit
 from foundation_lab.analytics.objectives.frame import SCHEMA
 from foundation_lab.analytics.objectives.verdicts import Verdict
-from foundation_lab.analytics.run_figures.metrics import Limit
 from foundation_lab.analytics.run_figures.outcome import Outcome
 from foundation_lab.documents.text import render
 from foundation_lab.experiments.comparison.tables import for_terminal

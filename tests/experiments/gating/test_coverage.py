@@ -28,9 +28,10 @@ from foundation_lab import (
 )
 from foundation_lab.agents import AgentRegistry, Coordinator, MajorityVote, Network
 from foundation_lab.analytics.judging.each_client import limits_for_each
+from foundation_lab.analytics.judging.limits import limits_of
 from foundation_lab.analytics.judging.lost_work import is_miss, uncovered_losses
 from foundation_lab.analytics.run_figures.downstream import Traced
-from foundation_lab.analytics.run_figures.metrics import limits_of, metric_named
+from foundation_lab.analytics.run_figures.metrics import metric_named
 from foundation_lab.analytics.run_figures.outcome import Outcome
 from foundation_lab.experiments.gating.gate import IncompleteGate
 from foundation_lab.recording.work.kinds import MESSAGES, SESSIONS

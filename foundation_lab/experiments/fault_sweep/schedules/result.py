@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Final
 
 import polars as pl
 
-from foundation_lab.analytics.run_figures.metrics import Limit
+from foundation_lab.analytics.judging.limits import Limit
 from foundation_lab.documents.card import Card
 from foundation_lab.documents.frames import with_units
 from foundation_lab.documents.result import Result

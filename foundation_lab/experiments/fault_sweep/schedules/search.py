@@ -24,7 +24,7 @@ from functools import partial
 from itertools import count, islice
 from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias
 
-from foundation_lab.analytics.run_figures.metrics import Limit
+from foundation_lab.analytics.judging.limits import Limit
 from foundation_lab.experiments.fault_sweep.schedules.attempt import Attempt, Plan, drawn, replayed
 from foundation_lab.experiments.fault_sweep.schedules.habits import Cue, Dice, Habit, multiplies
 from foundation_lab.experiments.fault_sweep.search import Probe
