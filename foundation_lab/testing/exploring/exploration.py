@@ -41,6 +41,7 @@ if TYPE_CHECKING:
     from foundation_lab.simulation.asyncio_loop.loop import VirtualLoop
     from foundation_lab.simulation.kernel.events import Timeout
     from foundation_lab.testing.exploring.schedules import Schedule
+    from foundation_lab.units.quantities import Duration
 
 LOOKED_AT = 256
 """Number of queue entries that a choice considers."""
@@ -140,9 +141,9 @@ class Exploration(Simulation):
         """A hash of the scheduling choices so far, which identifies the order of a run."""
         return self._log.hexdigest()
 
-    def timeout(self, delay: float = 0, value: Any = None) -> Timeout:
+    def timeout(self, delay: Duration = 0, value: Any = None) -> Timeout:
         """Return an event that occurs after `delay` seconds, changed by the jitter."""
-        return super().timeout(self._shake(delay), value)
+        return super().timeout(self._shake(self._drawn(delay)), value)
 
     def schedule(self, event: simpy.Event, priority: int = NORMAL, delay: float = 0) -> None:
         """Put an event in the queue; see `Environment.schedule`. Its delay is subject to jitter."""

@@ -12,6 +12,7 @@ import simpy
 from hypothesis import given, strategies as st
 
 from foundation_lab.agents import AgentRegistry, Network
+from foundation_lab.distributions import uniform
 from foundation_lab.errors import DeadlockError
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.testing.exploring.exploration import Exploration
@@ -308,6 +309,13 @@ def test_jitter_makes_delays_longer_and_shorter_but_leaves_timers_alone() -> Non
     for found in ends.values():
         assert 9 <= min(found) < 9.5
         assert 10.5 < max(found) <= 11
+
+
+def test_jitter_applies_to_a_delay_from_a_distribution() -> None:
+    sim = Exploration(1, schedule="fifo", jitter=0.1)
+    sim.run(until=sim.timeout(uniform(10, 10.001)))
+    assert 9 < sim.now < 11.01
+    assert not 10 <= sim.now <= 10.001
 
 
 @pytest.mark.parametrize("jitter", [-0.1, 1, float("nan")])
