@@ -34,7 +34,7 @@ from foundation_lab.errors import UnknownName
 from foundation_lab.recording import dataframes
 from foundation_lab.recording.events import Events
 from foundation_lab.recording.inputs import opens_paths
-from foundation_lab.recording.unknown_outcomes import have_failed, lacks_outcomes
+from foundation_lab.recording.unknown_outcomes import are_unsure, have_failed
 from foundation_lab.telemetry.call_parts import OUTCOMES
 from foundation_lab.units.instants import latest
 
@@ -171,7 +171,7 @@ def _has_value(rows: pl.DataFrame, name: str, value: str) -> pl.Series:
         error = UnknownName.among(name, value, values.drop_nulls().unique().sort())
         error.add_note(f"To select a queue or a protocol, pass run.work({value!r}).")
         raise error
-    if (name, value) == ("outcome", "ok") and lacks_outcomes(rows):
+    if (name, value) == ("outcome", "ok") and are_unsure(rows).any():
         return ~have_failed(rows)  # as for any latency, only the known failures are left out
     return values.eq_missing(value)
 

@@ -61,6 +61,8 @@ class Items:
             known outcome, it is the least that the item takes. ``None`` stands for `elapsed`.
         outcomes: The outcome, such as ``timeout``. Indexing drops it, as no comparison needs it.
         has_outcomes: Whether failures are recorded. If not, all finished work is `State.OK`.
+        is_unsure: Which items ended without a recorded outcome, if any did. They are `State.OK`,
+            so that their latency counts, but may have failed, which gives bounds.
         shows_unfinished: Whether unfinished work has rows. A log lists only what has ended.
         earlier: In a period of a longer run, the work that was under way at its start. That work
             counts only where it ends, as in throughput.
@@ -76,6 +78,7 @@ class Items:
     final: Numbers | None = None
     outcomes: pl.Series | None = None
     has_outcomes: bool = True
+    is_unsure: Numbers | None = None
     shows_unfinished: bool = True
     earlier: Items | None = None
     lacks_earlier: bool = False
@@ -117,6 +120,7 @@ class Items:
             self.groups,
             None if self.final is None else self.final[chosen],
             has_outcomes=self.has_outcomes,
+            is_unsure=None if self.is_unsure is None else self.is_unsure[chosen],
             shows_unfinished=self.shows_unfinished,
             lacks_earlier=self.lacks_earlier or self.earlier is not None,
             run_goes_on=self.run_goes_on,

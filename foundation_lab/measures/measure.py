@@ -123,7 +123,7 @@ class Figures:
         There, the bound is just the age of the waiting work. It falls towards the end of an
         overloaded run, which in a chart would look like a recovery.
         """
-        is_mostly_unknown = 2 * self.tally.unknown.size > self.tally.count
+        is_mostly_unknown = 2 * (self.tally.unknown.size + self.tally.unsure) > self.tally.count
         return np.where(is_mostly_unknown, self[name], self.low[name])
 
     @cached_property
@@ -132,7 +132,7 @@ class Figures:
         columns = {name: _as_numbers(name, column) for name, column in self._values.items()}
         rows = [dict(zip(columns, row, strict=True)) for row in zip(*columns.values(), strict=True)]
         bounds: list[dict[str, Bounds]] = [{} for _ in rows]
-        for name, low in self.low.items() if any(self.tally.unknown.rows) else ():
+        for name, low in self.low.items() if self.tally.has_bounds else ():
             for at in np.flatnonzero(low < self.high[name]):
                 bounds[at][name] = Bounds(low.item(at), self.high[name].item(at))
         return list(map(Metrics, rows, bounds))
@@ -140,7 +140,7 @@ class Figures:
     @cached_property
     def _values(self) -> dict[str, Numbers]:
         values = dict(self.low)
-        if any(self.tally.unknown.rows):
+        if self.tally.has_bounds:
             for name, low in self.low.items():
                 is_close = np.isclose(self.high[name], low, rtol=_INVISIBLE, atol=0)
                 values[name] = np.where(is_close, low, np.nan)

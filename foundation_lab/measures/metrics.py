@@ -62,8 +62,11 @@ def success_within(name: str, deadline: float) -> Metric:
 
     def value(tally: Tally) -> Numbers:
         too_old = tally.cut_off.size - tally.cut_off.count_within(deadline)
-        share: Numbers = tally.latencies.count_within(deadline) / (tally.count + too_old)
-        share[tally.latencies.size < tally.count - tally.failed] = math.nan  # a log omits durations
+        # Unsure work keeps its latency where it is taken to have failed. At worst, it was in time.
+        surplus = tally.latencies.size - (tally.count - tally.failed)
+        in_time = tally.latencies.count_within(deadline) - tally.unsure * (surplus > 0)
+        share: Numbers = in_time.clip(0) / (tally.count + too_old)
+        share[surplus < 0] = math.nan  # a log omits durations
         return share
 
     return Metric(name, SHARE, name.replace("_", " "), value)

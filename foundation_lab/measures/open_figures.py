@@ -58,8 +58,11 @@ def column_of(figures: Figures, name: str) -> list[float]:
 def as_searched(work: Items) -> Items:
     """Return work as searches take it: what looks stuck has failed, and a backlog has no outcome.
 
-    Lower bounds would hide a hang, whose error rate is at least 0.
+    Lower bounds would hide a hang, whose error rate is at least 0. Of the work that has
+    ended, only the known failures count.
     """
+    if work.is_unsure is not None:
+        work = replace(work, is_unsure=None)
     is_overdue, is_draining = work.is_in(State.OVERDUE), work.is_in(State.DRAINING)
     if not (is_overdue.any() or is_draining.any()):
         return work

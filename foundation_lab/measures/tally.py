@@ -39,9 +39,11 @@ class Tally:
         stuck: How many of those never ended.
         latencies: The durations of their successes.
         unknown: The least durations of those whose outcome is unknown.
+        unsure: How many of the supposed successes ended without a recorded outcome.
         cut_off: The ages of the further items that the end of the run merely cut off.
         finished: The items that ended in the period, whenever they started.
         completed: How many of those succeeded.
+        completed_unsure: How many of these have no recorded outcome.
         in_flight: The items that were unfinished at the end of the period, whenever they started.
         seconds: The length of the period, summed over the runs.
     """
@@ -51,9 +53,11 @@ class Tally:
     stuck: Numbers
     latencies: Durations
     unknown: Durations
+    unsure: Numbers
     cut_off: Durations
     finished: Numbers
     completed: Numbers
+    completed_unsure: Numbers
     in_flight: Numbers
     seconds: Numbers
 
@@ -67,7 +71,7 @@ class Tally:
         **counts: float,
     ) -> Tally:
         """Return a tally of one row, given its counts. `measure` fills in the `seconds`."""
-        counts.setdefault("seconds", np.nan)
+        counts = {"seconds": np.nan, "unsure": 0, "completed_unsure": 0} | counts
         return cls(
             latencies=Durations([tuple(latencies)]),
             unknown=Durations([tuple(unknown)]),
@@ -118,18 +122,25 @@ class Tally:
 
         return self._mapped(lambda counts: np.bincount(targets, counts, size), together)
 
+    @property
+    def has_bounds(self) -> bool:
+        """Whether any outcome is unknown."""
+        return any(self.unknown.rows) or bool(self.unsure.any() or self.completed_unsure.any())
+
     def extremes(self) -> list[Tally]:
         """Return the tally for each extreme that the work of unknown outcome could come to.
 
         Of 100 requests, 5 failed and 10 are still in a backlog, where they have waited for 30 s.
         If those 10 never end, the error rate is 15 % and they have no latency. If they succeed, it
-        is 5 %, and their latency is anything from 30 s upwards.
+        is 5 %, and their latency is anything from 30 s upwards. Work that is `unsure` may have
+        failed too, but has ended, and keeps its latency.
         """
-        if not any(self.unknown.rows):
+        if not self.has_bounds:
             return [self]
         number = self.unknown.size
+        failed, completed = self.failed + self.unsure, self.completed - self.completed_unsure
         return [
-            replace(self, failed=self.failed + number, stuck=self.stuck + number),
+            replace(self, failed=failed + number, stuck=self.stuck + number, completed=completed),
             replace(self, latencies=self.latencies + self.unknown),
             replace(self, latencies=self.latencies + self.unknown.endless()),
         ]
@@ -195,15 +206,18 @@ def tally_of(*parts: Part) -> Tally:
     failed += counted(left_in(State.LATE_FAILED, State.STUCK))
     failed.reshape(len(parts), -1)[[not work.has_outcomes for work in streams]] = np.nan
     cut_off = left_in(State.IN_FLIGHT)
+    unsure, completed_unsure = _unsure_in(parts, cuts).reshape(2, -1)
     return Tally(
         count=lengths_of(slices) - counted(cut_off),
         failed=failed,
         stuck=counted(left_in(State.STUCK)),
         latencies=durations(has_latency.nonzero()[0]),
         unknown=durations(left_in(*UNKNOWN)),
+        unsure=unsure,
         cut_off=durations(cut_off),
         finished=finished,
         completed=completed,
+        completed_unsure=completed_unsure,
         in_flight=in_flight,
         seconds=lengths_of(periods.clip(first, last)).ravel(),
     )
@@ -231,6 +245,17 @@ def _end_to_end(streams: Sequence[Items], cuts: Numbers) -> list[Numbers]:
 def _members(states: tuple[State, ...]) -> Numbers:
     """Return for each `State` whether it is one of some."""
     return np.array([state in states for state in State])
+
+
+def _unsure_in(parts: Sequence[Part], cuts: Numbers) -> Numbers:
+    """Return how many items without a recorded outcome started in each period, and ended in it."""
+    counts = np.zeros((2, *cuts.shape[:2]))
+    for at, part in enumerate(parts):
+        if part.work.is_unsure is not None:
+            own = replace(part.work[part.work.is_unsure & part.work.is_ok], lacks_earlier=False)
+            counts[0, at] = lengths_of(own.start.searchsorted(cuts[at]))
+            counts[1, at] = _ends_of([part._replace(work=own)], cuts[[at]])[0, 0]
+    return counts
 
 
 def _ends_of(parts: Sequence[Part], cuts: Numbers) -> Numbers:

@@ -1,8 +1,9 @@
 """Finished work of which nobody knows whether it failed, as in a log without statuses.
 
-Its `outcome` is null in every frame. It has no error rate, but it is not a failure either, so its
-latency counts. An import stores ``ok`` in its place, as every version has, and notes that in
-`Facts.unknown_outcomes`; frames replace the placeholder as they read it.
+Its `outcome` is null in every frame. It is not a known failure, so its latency counts, but it
+gives the error rate bounds. Without any known outcome, there is no error rate. The import of a log
+without statuses stores ``ok``, as every version has, and notes that in `Facts.unknown_outcomes`;
+frames replace the placeholder as they read it.
 """
 
 from __future__ import annotations
@@ -47,21 +48,22 @@ def without_old_mark(frame: Any, rows: pl.DataFrame) -> pl.DataFrame:
     return rows.with_columns(WITHOUT_PLACEHOLDER).drop(OLD_MARK, strict=False)
 
 
-def lacks_outcomes(source: Any) -> bool:
-    """Return whether a recording or a frame has finished work of unknown outcome.
+def are_unsure(rows: pl.DataFrame) -> pl.Series:
+    """Return which rows are finished work of unknown outcome.
 
     Unfinished work has no outcome either, but then also no duration.
 
-    >>> lacks_outcomes(pl.DataFrame({"outcome": ["ok", None], "duration": [0.1, 0.2]}))
-    True
-    >>> lacks_outcomes(pl.DataFrame({"outcome": ["ok", None], "duration": [0.1, None]}))
-    False
+    >>> rows = pl.DataFrame({"outcome": ["ok", None, None], "duration": [0.1, 0.2, None]})
+    >>> are_unsure(rows).to_list()
+    [False, True, False]
     """
-    if not dataframes.is_frame(source):
-        return bool(getattr(getattr(source, "facts", None), "unknown_outcomes", ()))
-    rows = without_old_mark(source, dataframes.to_polars(source))
-    if "outcome" not in rows.columns or not rows["outcome"].has_nulls():
-        return False
+    if "outcome" not in rows.columns:
+        return pl.zeros(len(rows), pl.Boolean, eager=True)
     if "duration" not in rows.columns or not rows["duration"].count():
-        return not dataframes.has_followed_work(rows)
-    return bool(rows.filter(_OUTCOME.is_null())["duration"].count())
+        return rows["outcome"].is_null() & (not dataframes.has_followed_work(rows))
+    return rows["outcome"].is_null() & rows["duration"].is_not_null()
+
+
+def lacks_outcomes(rows: pl.DataFrame) -> bool:
+    """Return whether rows have finished work, but not one known outcome."""
+    return are_unsure(rows).any() and not rows["outcome"].count()

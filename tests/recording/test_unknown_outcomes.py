@@ -41,10 +41,8 @@ FORMS = {
     "selected": lambda run, _: selected(run),
     "lazy": lambda run, _: run.lazy_calls().filter(pl.col("duration") > 0),
     "pandas": lambda run, _: run.to_pandas("requests")[["start", "duration", "outcome"]],
-    "partly known": lambda run, _: partly_known(run),
     "csv": lambda run, folder: written(selected(run), folder / "a.csv"),
     "csv in pandas": lambda run, folder: pd.read_csv(written(selected(run), folder / "a.csv")),
-    "partly known csv": lambda run, folder: written(partly_known(run), folder / "a.csv"),
     "parquet": lambda run, folder: written(run.requests, folder / "a.parquet"),
     "saved": lambda run, folder: run.save(folder / "run"),
     "old frame": lambda run, _: as_of_0_11(run),
@@ -82,7 +80,7 @@ def test_import_keeps_the_known_outcomes(run):
     assert dict(counts.rows()) == {"ok": 150, None: ROWS - 150}
 
 
-@pytest.mark.parametrize("form", ["selected", "partly known", "old frame"])
+@pytest.mark.parametrize("form", ["selected", "old frame"])
 def test_comparison_finds_no_change_of_errors(run, form):
     failing = selected(run).with_columns(
         outcome=pl.when(pl.col("time") < 100).then(pl.lit("ok")).otherwise(pl.lit("error"))

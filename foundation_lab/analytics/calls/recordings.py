@@ -27,7 +27,7 @@ from foundation_lab.recording.schema import EMPTY_OUTCOMES, Facts, TableFacts
 from foundation_lab.recording.storage.dtypes import SPINE
 from foundation_lab.recording.storage.parts import FramePart
 from foundation_lab.recording.traces.routes import OPERATIONS
-from foundation_lab.recording.unknown_outcomes import lacks_outcomes, without_old_mark
+from foundation_lab.recording.unknown_outcomes import are_unsure, without_old_mark
 from foundation_lab.tables.roles.log_columns import LogColumns
 from foundation_lab.telemetry.call_parts import OUTCOMES
 from foundation_lab.units.quantities import date_of
@@ -84,7 +84,7 @@ def as_recording(calls: Calls) -> Recording:
         return imported
     rows, start = _in_seconds(calls)
     rows = without_old_mark(calls, rows)
-    has_outcomes = "outcome" in rows.columns and not lacks_outcomes(rows)
+    has_outcomes = "outcome" in rows.columns and not are_unsure(rows).any()
     notes = () if has_outcomes else (EMPTY_OUTCOMES,)
     rows = _completed(rows)
     return Recording([_part(rows)], _facts(rows, start, calls, notes))
@@ -158,7 +158,7 @@ def _needs_import(rows: pl.DataFrame) -> bool:
     if "outcome" not in rows.columns:
         return log.is_log or "outcome" in log.roles
     return (
-        not rows["outcome"].cast(pl.String).is_in(OUTCOMES).all(ignore_nulls=lacks_outcomes(rows))
+        not rows["outcome"].cast(pl.String).is_in(OUTCOMES).all(ignore_nulls=are_unsure(rows).any())
     )
 
 

@@ -174,9 +174,10 @@ def _terms(sides: Populations, thresholds: Thresholds) -> dict[Measure, tuple[np
     is_shared = everything > 0 if sides.is_shared is None else sides.is_shared
     if sides.failed is not None:
         failed = sides.failed & is_shared
+        is_rated = is_shared if sides.is_rated is None else is_shared & sides.is_rated
         known = [column for column in strata if not _only_failures_lack(column, sides)]
         own = stratum if len(known) == len(strata) else _strata(known, len(everything))
-        terms["errors"] = _of_events(failed, everything * is_shared, own, sides.side)
+        terms["errors"] = _of_events(failed, everything * is_rated, own, sides.side)
     excess, slow_from = _against_usual_durations(sides, stratum, thresholds)
     is_timed = np.isfinite(excess) & is_shared
     if is_timed[sides.side == AFTER].any():

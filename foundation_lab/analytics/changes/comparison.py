@@ -18,6 +18,7 @@ from foundation_lab.analytics.changes.slices import changed_slices
 from foundation_lab.analytics.changes.steps import Side, Step
 from foundation_lab.analytics.changes.violations import ChangedRule, changed_rules
 from foundation_lab.analytics.changes.wording import on_leaders
+from foundation_lab.analytics.objectives.judge import UNSURE
 from foundation_lab.analytics.objectives.table import UNITS
 from foundation_lab.analytics.subjects import other_work
 from foundation_lab.prose import Note, code, plain, prefixed, sentence
@@ -28,9 +29,12 @@ from foundation_lab.recording.failures.cautions import cautions_on_failures
 from foundation_lab.recording.missing_data import gaps_in
 from foundation_lab.recording.time_arguments import require_comparable
 from foundation_lab.recording.work.kinds import kind_of_rows
+from foundation_lab.units.formatting import share_text
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping, Sequence
+    from collections.abc import Iterable, Iterator, Mapping, Sequence
+
+    from foundation_lab.analytics.changes.populations import Populations
 
 
 def changes_between(
@@ -171,8 +175,20 @@ def _of_requests(
         if isinstance(side, Events)
         for caution in (*gaps_in(side.facts).values(), *cautions_on_failures(side))
     )
-    notes = (*found.notes, *on_data, *_on_other_work(before, after))
-    return replace(found, notes=notes, _error_rates=sides.error_rates)
+    notes = (*found.notes, *on_data, *_on_unsure_work(sides), *_on_other_work(before, after))
+    if sides.failed is not None:
+        return replace(found, notes=notes)
+    rates = (each.low if each and each.low == each.high else None for each in sides.error_rates)
+    return replace(found, notes=notes, _error_rates=tuple(rates))
+
+
+def _on_unsure_work(sides: Populations) -> Iterator[str]:
+    """Yield the bounds of each error rate that unknown outcomes leave open."""
+    for name, rate in zip(NAMES, sides.error_rates, strict=True):
+        if rate is not None and rate.low < rate.high:
+            low, high = map(share_text, rate)
+            effect = " and is not compared" * (sides.failed is None)
+            yield f"{name}: {UNSURE}, so the error rate is between {low} and {high}{effect}"
 
 
 def _is_whole_run(side: object) -> bool:

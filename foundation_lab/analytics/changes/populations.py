@@ -13,6 +13,7 @@ import polars as pl
 
 from foundation_lab.analytics.arguments import group_columns
 from foundation_lab.analytics.calls.recordings import calls_in_seconds
+from foundation_lab.analytics.objectives.judge import NOTABLE_SHARE
 from foundation_lab.analytics.subjects import (
     in_model_time,
     lack_of_calls,
@@ -31,7 +32,7 @@ from foundation_lab.recording.texts.redaction import is_shown
 from foundation_lab.recording.traces import routes
 from foundation_lab.recording.traces.attribute_names import copies_in
 from foundation_lab.recording.traces.attributes import with_attribute_columns
-from foundation_lab.recording.unknown_outcomes import have_failed, lacks_outcomes
+from foundation_lab.recording.unknown_outcomes import are_unsure, have_failed, without_old_mark
 from foundation_lab.recording.work.kinds import (
     OBSERVED,
     PROCESSES,
@@ -43,6 +44,7 @@ from foundation_lab.recording.work.kinds import (
     without_outcomes,
 )
 from foundation_lab.recording.work.rows import TIME_UNIT
+from foundation_lab.units.values import Bounds
 
 BEFORE, AFTER = 0, 1
 NAMES: Final = ("before", "after")
@@ -87,7 +89,9 @@ class Populations:
         is_shared: Whether both sides have the stream of each request, or ``None`` if they share
             all. The other requests count only as traffic.
         are_named: Whether the user named the `labels`.
-        error_rates: Those of the sides as they were given, or ``None`` where it is unknown.
+        error_rates: The bounds of those of the sides as they were given, or ``None`` for a side
+            without any known outcome.
+        is_rated: Whether each request counts towards the error rate; ``None`` if `failed` is.
     """
 
     side: np.ndarray
@@ -103,7 +107,8 @@ class Populations:
     in_model_time: bool = False
     is_shared: np.ndarray | None = None
     are_named: bool = False
-    error_rates: tuple[float | None, float | None] = (None, None)
+    error_rates: tuple[Bounds | None, Bounds | None] = (None, None)
+    is_rated: np.ndarray | None = None
 
     @property
     def calmer(self) -> int:
@@ -133,6 +138,7 @@ class Populations:
             shared_times=self.shared_times and self.shared_times[::-1],
             sample_rates=self.sample_rates[::-1],
             is_shared=None if self.is_shared is None else self.is_shared[order],
+            is_rated=None if self.is_rated is None else self.is_rated[order],
         )
 
 
@@ -162,6 +168,7 @@ def populations_of(
     side = np.repeat([BEFORE, AFTER], [len(first), len(second)])
     rows = _with_routes(pl.concat([first, second], how="diagonal_relaxed"), side)
     error_rates = _error_rate(first), _error_rate(second)
+    is_rated = _rated(first, second, error_rates)
     failed = have_failed(rows).to_numpy() if "outcome" in rows else np.zeros(len(rows), dtype=bool)
     duration = rows["duration"].fill_null(np.nan).to_numpy()
     if by is None:
@@ -183,7 +190,8 @@ def populations_of(
     return Populations(
         side=side,
         duration=np.where(failed, np.nan, duration),
-        failed=None if None in error_rates else failed,
+        failed=None if is_rated is None else failed,
+        is_rated=is_rated,
         error_rates=error_rates,
         labels=pl.DataFrame([rows[name].cast(pl.String) for name in names]).rechunk(),
         private=_private(names, before, after) if by is None else (),
@@ -217,7 +225,7 @@ def _rows(
         if source.clock.start is not None:  # each recording counts its seconds from 0
             rows = rows.with_columns(pl.col("time") + source.clock.start.timestamp())
     else:
-        rows = calls_in_seconds(source)
+        rows = without_old_mark(source, calls_in_seconds(source))
         rows = pl.DataFrame([each for each in rows.iter_columns() if not each.dtype.is_nested()])
     if rows.is_empty():
         raise ValueError(
@@ -324,10 +332,31 @@ def _overlap(first: np.ndarray, second: np.ndarray) -> bool:
     return bool(shared > min(np.ptp(first), np.ptp(second)) / 2)
 
 
-def _error_rate(rows: pl.DataFrame) -> float | None:
-    if "outcome" not in rows or not rows["outcome"].count() or lacks_outcomes(rows):
+def _error_rate(rows: pl.DataFrame) -> Bounds | None:
+    if "outcome" not in rows or not rows["outcome"].count():
         return None
-    return int(have_failed(rows).sum()) / rows["outcome"].count()
+    failed, unsure = int(have_failed(rows).sum()), int(are_unsure(rows).sum())
+    count = rows["outcome"].count() + unsure
+    return Bounds(failed / count, (failed + unsure) / count)
+
+
+def _rated(
+    first: pl.DataFrame, second: pl.DataFrame, rates: tuple[Bounds | None, Bounds | None]
+) -> np.ndarray | None:
+    """Return which requests count towards the error rates, or ``None`` if those cannot be compared.
+
+    A few unknown outcomes are left out. With many, the bounds must be apart, and the worse side
+    has its lower bound: 30 failures, 10 successes and 60 unknown outcomes count as 30 %, not 75 %.
+    """
+    before, after = rates
+    if before is None or after is None:
+        return None
+    is_worse = before.low > after.high, after.low > before.high
+    most_unsure = max(before.high - before.low, after.high - after.low)
+    if most_unsure > NOTABLE_SHARE and not any(is_worse):
+        return None
+    sides = zip((first, second), is_worse, strict=True)
+    return np.concatenate([~are_unsure(rows).to_numpy() | counts_all for rows, counts_all in sides])
 
 
 def _sample_rate(side: object) -> float:

@@ -47,6 +47,7 @@ from foundation_lab.recording.excerpt import whole_run
 from foundation_lab.recording.overview import cautions_on_run, text_of_sample_rate
 from foundation_lab.recording.time_units import has_unknown_unit
 from foundation_lab.recording.traces.call_table import working_calls
+from foundation_lab.recording.unknown_outcomes import has_placeholders
 from foundation_lab.recording.work.estimates import advice_on
 from foundation_lab.recording.work.kinds import (
     OBSERVED,
@@ -57,6 +58,7 @@ from foundation_lab.recording.work.kinds import (
     work_of,
 )
 from foundation_lab.recording.work.service_calls import service_calls
+from foundation_lab.units.formatting import count_text
 from foundation_lab.units.values import NUMBER, SECONDS, Formatter
 
 _CALL_COLUMNS: Final = {"service", "kind"}
@@ -165,11 +167,24 @@ def _read(data: Any, query: Query) -> Source:
     if query.series or query.offered:
         return _with_event_series(data, query)
     if isinstance(data, Events) and not holds_series(data):
-        return _of_run(data, query)
+        return _noting_unsure_work(_of_run(data, query))
     from foundation_lab.analytics.explore.frame_source import read_frame  # noqa: PLC0415  (not for runs)
 
     scope, found = read_frame(data, query)
-    return Source(data, query, scope, found, horizon=scope.period if scope.has_times else None)
+    horizon = scope.period if scope.has_times else None
+    return _noting_unsure_work(Source(data, query, scope, found, horizon=horizon))
+
+
+def _noting_unsure_work(source: Source) -> Source:
+    """Add a caution if some finished work has no outcome, though the rest has."""
+    masks = (subject.work.is_unsure for subject in source.subjects)
+    if not (count := sum(int(mask.sum()) for mask in masks if mask is not None)):
+        return source
+    caution = Note(
+        f"`outcome` is null in {count_text(count, 'row')}, so more may have failed than is known",
+        "fill it in for exact error rates",
+    )
+    return replace(source, scope=replace(source.scope, cautions=(caution, *source.scope.cautions)))
 
 
 def _selected(source: Source) -> Source:
@@ -379,10 +394,10 @@ def _of_services(run: Events, query: Query) -> list[Subject]:
                 "This run has no completed service calls. Omit `by` to analyse its streams instead."
             )
     calls = _with_attributes(run, calls, query)
-    label = Label((), "call", has_outcomes=not run.facts.unknown_outcomes)
+    label = Label((), "call", has_outcomes=not has_placeholders(run.facts))
     if (kind := kind_of_rows(calls)) is not None and kind in OBSERVED:
         calls, label = without_outcomes(calls), Label((), kind.noun, kind.quantity)
-    found = _of_work(calls, query, label)
+    found = _of_work(run, calls, query, label)
     return found if run.facts.files else list(map(_without_partial_outcomes, found))
 
 
@@ -425,7 +440,7 @@ def _subdivided(run: Events, streams: Sequence[Stream], query: Query) -> list[Su
     return [
         subject
         for stream, rows in fitting or tables
-        for subject in _of_work(rows, query, subjects.of_stream(stream).label)
+        for subject in _of_work(run, rows, query, subjects.of_stream(stream).label)
     ]
 
 
@@ -438,14 +453,15 @@ def _with_attributes(run: Events, rows: pl.DataFrame, query: Query) -> pl.DataFr
     return rows if is_complete else run.with_attributes(rows)
 
 
-def _of_work(rows: pl.DataFrame, query: Query, label: Label) -> list[Subject]:
+def _of_work(run: Events, rows: pl.DataFrame, query: Query, label: Label) -> list[Subject]:
     column = query.column or "duration"
     require_numbers(rows, "column", column)
     label = label._replace(
         quantity=label.quantity if column == "duration" else column,
         unit=SECONDS if column in _DURATIONS else NUMBER,
     )
-    return subjects.of_rows(rows, column, group_columns(rows, query.groups), label)
+    by, may_lack_outcomes = group_columns(rows, query.groups), bool(run.facts.unknown_outcomes)
+    return subjects.of_rows(rows, column, by, label, may_lack_outcomes=may_lack_outcomes)
 
 
 def _stuck_work(streams: Sequence[Stream]) -> list[str]:

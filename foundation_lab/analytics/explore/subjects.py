@@ -12,7 +12,7 @@ import polars as pl
 from foundation_lab.measures.items import DECIMALS, ROUNDING, Items, State
 from foundation_lab.measures.periods import started_in
 from foundation_lab.recording.dataframes import has_followed_work
-from foundation_lab.recording.unknown_outcomes import lacks_outcomes
+from foundation_lab.recording.unknown_outcomes import are_unsure, lacks_outcomes
 from foundation_lab.recording.work.kinds import LATENCY, LEADERLESS, OBSERVED, work_named
 from foundation_lab.recording.work.leaderless import is_long
 from foundation_lab.telemetry.call_parts import OUTCOMES
@@ -130,8 +130,8 @@ def of_rows(
 ) -> list[Subject]:
     """Return a subject for each group of `rows`, appending the group's key to `label.key`.
 
-    `rows` must have `start` and `time` columns in seconds. With `may_lack_outcomes`, a group that
-    `lacks_outcomes` has no error rate.
+    `rows` must have `start` and `time` columns in seconds. With `may_lack_outcomes`, rows that
+    `are_unsure` give bounds, and a group that `lacks_outcomes` has no error rate.
 
     Raises:
         ValueError: The `outcome` column contains unknown values but no ``ok``.
@@ -139,20 +139,29 @@ def of_rows(
     if label.has_outcomes:
         _require_known_outcomes(rows["outcome"].cast(pl.String))
     groups = rows.partition_by(by, as_dict=True, maintain_order=True) if by else {(): rows}
+    may_be_unsure = may_lack_outcomes and label.has_outcomes
+    if may_be_unsure and lacks_outcomes(rows):
+        label, may_be_unsure = label._replace(has_outcomes=False), False
     found = []
     for key, group in groups.items():
         own = label._replace(key=(*label.key, *key))
-        if may_lack_outcomes and lacks_outcomes(group):
-            own = own._replace(has_outcomes=False)
-        found.append(_of_group(group, column, own))
+        subject = _of_group(group, column, own, may_be_unsure=may_be_unsure)
+        if may_be_unsure and lacks_outcomes(group):  # it still gives a total its bounds
+            subject = replace(subject, label=own._replace(has_outcomes=False))
+        found.append(subject)
     return found
 
 
-def _of_group(rows: pl.DataFrame, column: str, label: Label) -> Subject:
+def _of_group(rows: pl.DataFrame, column: str, label: Label, *, may_be_unsure: bool) -> Subject:
     # Even if the error rate is unknown, latency excludes the failures that are known.
     outcome = pl.col("outcome").cast(pl.String) if "outcome" in rows.columns else pl.lit("ok")
     if not label.has_outcomes:
         outcome = outcome.fill_null("ok")
+    is_unsure = None
+    if may_be_unsure and (unsure := are_unsure(rows)).any():
+        outcome = pl.when(unsure).then(pl.lit("ok")).otherwise(outcome)
+        starts = rows["start"].fill_null(rows["time"]).cast(pl.Float64).to_numpy()
+        is_unsure = unsure.to_numpy()[starts.argsort(kind="stable")]
     rows = rows.with_columns(
         pl.col("start").fill_null(pl.col("time")).cast(pl.Float64),
         duration=pl.col(column).cast(pl.Float64),
@@ -166,6 +175,7 @@ def _of_group(rows: pl.DataFrame, column: str, label: Label) -> Subject:
     unknown = State.DRAINING if has_followed_work(rows) else State.IN_FLIGHT
     work = work.with_state(outcomes.is_null().to_numpy(), unknown)
     work = replace(work, has_outcomes=label.has_outcomes, shows_unfinished=outcomes.has_nulls())
+    work = replace(work, is_unsure=is_unsure)
     # A value such as `wait` or `bytes` does not say when its work ended, which throughput needs.
     elapsed = (timings["time"] - timings["start"]).fill_null(0).to_numpy()
     elapsed = np.where(work.is_open, work.elapsed, elapsed)

@@ -423,18 +423,20 @@ class _StreamCheck:
 
         With a limit of 1 %, 100 requests of which 30 are unknown have lost 0 to 30 %.
         """
-        unknown = sum(work.unknown for _, work in self._runs)
+        unknown = sum(work.unknown + work.unsure for _, work in self._runs)
         if self._may_fail or not unknown:
             return None
         most = [self._lost_for_good(run, work, at_worst=True) for run, work in self._runs]
         if not (self._is_too_much(most) and self._should_be_caught(max(most))):
             return None
         total = sum(work.count for _, work in self._runs)
+        state, remedy = "had not ended", "use a longer run, or give that work a timeout"
+        if any(work.unsure for _, work in self._runs):
+            state, remedy = "have no outcome", "fill in the `outcome` column"
         statement = (
-            f"{unknown:,} of {total:,} {self.stream.subject} had not ended and may be lost "
+            f"{unknown:,} of {total:,} {self.stream.subject} {state} and may be lost "
             f"({share_text(unknown / total)}){self._summed}"
         )
-        remedy = "use a longer run, or give that work a timeout"
         if estimates := [each for run, _ in self._runs for each in run.estimates]:
             nearest = max(estimates, key=lambda each: each.kind == self.stream.kind)
             remedy = f"they could not be followed: {nearest.reason}"
@@ -695,5 +697,7 @@ def _least_share(lost: int, total: int) -> float:
 
 def _lost(work: Client, *, at_worst: bool = False) -> int:
     """Return the failed and stuck work, and `at_worst` also that of unknown outcome."""
-    known = work.stuck if work.failed is None else work.failed  # it may have no outcomes
-    return known + work.unknown if at_worst else known
+    known = work.failed
+    if known is None:  # the input omits some failures, or all
+        known = work.stuck + work.finished - work.ok
+    return known + work.unknown + work.unsure if at_worst else known

@@ -29,6 +29,8 @@ hide all work beyond the true p90."""
 TOO_LONG: Final = "take too long for this run to judge"
 """The words for work whose outcome is unknown."""
 
+UNSURE: Final = "some outcomes were not recorded"
+
 _MAJORITY: Final = 0.5
 
 _LAST_ARRIVALS: Final = 10
@@ -118,7 +120,7 @@ def objection(
     if reading.bounds is not None:
         terms = (*reading.bounds, at_least, at_most)
         if not (_meets(*terms) or _misses(*terms)):
-            return reading.why_bounded or f"{plural} {TOO_LONG}"
+            return reading.why_bounded or _why_bounded(work, plural)
     if work is None or not (reading.is_success or reading.quantile is not None):
         return None
     return _too_much_left_out(reading, work)
@@ -136,6 +138,12 @@ def stood_still(since: float) -> str:
 def is_more_than(share: float, count: int, work: Client) -> bool:
     """Return whether `count` exceeds a share of the started work, and is not just a last burst."""
     return count > share * work.started and count >= min(_LAST_ARRIVALS, work.started)
+
+
+def _why_bounded(work: Client | None, plural: str) -> str:
+    if work is not None and work.unsure:
+        return UNSURE
+    return f"{plural} {TOO_LONG}"
 
 
 def _meets(low: float, high: float, at_least: float | None, at_most: float | None) -> bool:
@@ -184,6 +192,6 @@ def _is_unrepresentative(reading: Reading) -> bool:
 
 def _success_at_best(work: Client) -> float | None:
     """Return the success rate. If the input omits some failures, the known ones give its bound."""
-    if work.failed is not None or not work.finished:
+    if not work.finished or (work.failed is not None and not work.unsure):
         return work.success
     return 1 - (work.error + work.timeout + work.rejected + work.cancelled) / work.finished

@@ -141,6 +141,12 @@ class Client(msgspec.Struct, frozen=True):
         return 0 if self.unknown_work is UNSET else sum(self.unknown_work.counts)
 
     @property
+    def unsure(self) -> int:
+        """The further items in `count` that ended without a recorded outcome."""
+        low, high = self.bounds.get("failed", (0, self.unknown))
+        return int(high - low) - self.unknown
+
+    @property
     def cut_off(self) -> int:
         """The items that the end of the run merely cut off."""
         return max(self.started - self.count, 0)
@@ -161,6 +167,7 @@ class Client(msgspec.Struct, frozen=True):
             count=self.count,
             failed=math.nan if self.failed is None else self.failed,
             stuck=self.stuck,
+            unsure=self.unsure,
             finished=self.finished,
             completed=math.nan if self.throughput is None else self.ok,
             in_flight=math.nan if self.in_flight is None else self.in_flight,

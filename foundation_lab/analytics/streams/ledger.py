@@ -74,10 +74,11 @@ def items_of(work: Work) -> Items:
 def _as_arrays(work: Work) -> Items:
     ended, unfinished = work.timings, work.final_states
     durations, outcomes = ended["duration"].cast(pl.Float64), ended["outcome"].cast(pl.String)
-    known, outcomes = (
-        durations.fill_null(0),
-        outcomes.fill_null("error" if work.has_outcomes else "ok"),
-    )
+    earlier, facts = earlier_than(work), work.recording.facts
+    known, is_unrecorded = durations.fill_null(0), outcomes.is_null()
+    if facts.unknown_outcomes or not work.has_outcomes:
+        outcomes = outcomes.fill_null("ok")
+    outcomes = outcomes.fill_null("error")
     is_open = np.arange(len(ended) + len(unfinished)) >= len(ended)
 
     def joined(of_ended: Any, of_open: Any) -> np.ndarray:
@@ -98,7 +99,9 @@ def _as_arrays(work: Work) -> Items:
     final = None
     if durations.has_nulls() or (unfinished["state"] != State.IN_FLIGHT).any():
         final = joined(durations.to_numpy(), unfinished["final"].to_numpy()).round(DECIMALS)[order]
-    earlier, facts = earlier_than(work), work.recording.facts
+    is_unsure = None
+    if work.has_outcomes and facts.unknown_outcomes:
+        is_unsure = joined(is_unrecorded.to_numpy(), of_open=False)[order]
     return Items(
         start[order],
         elapsed[order],
@@ -108,6 +111,7 @@ def _as_arrays(work: Work) -> Items:
         final,
         outcomes[or_null(np.where(is_open[order], NO_ROW, order))],
         has_outcomes=work.has_outcomes,
+        is_unsure=is_unsure,
         shows_unfinished=len(unfinished) > 0 or not facts.files,
         earlier=_earlier_items(earlier, work.recording.horizon[0]) if earlier else None,
         lacks_earlier=earlier is None,

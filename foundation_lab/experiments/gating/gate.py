@@ -20,7 +20,7 @@ from foundation_lab.analytics.judging.limits import limits_of, note_on_limits
 from foundation_lab.analytics.judging.lost_work import (
     without_limited_resources,
 )
-from foundation_lab.analytics.objectives.judge import TOO_LONG, Reading, objection
+from foundation_lab.analytics.objectives.judge import TOO_LONG, UNSURE, Reading, objection
 from foundation_lab.analytics.objectives.verdicts import label_of
 from foundation_lab.analytics.run_figures.journeys import wanted_for
 from foundation_lab.analytics.run_figures.metrics import MET, needs_events
@@ -460,7 +460,7 @@ class Verdicts(Result):
             verdict = "has no verdict" if loss.is_undecided else "failed"
             return f"{verdict}: {plain(loss.statement)}."
         misses = [miss.text for each in self.objectives for miss in each.misses.values()]
-        open_questions = (TOO_LONG, *IN_BRIEF.values())
+        open_questions = (TOO_LONG, UNSURE, *IN_BRIEF.values())
         reasons = [*misses, *self.errors]
         if reasons and all(text.endswith(open_questions) for text in reasons):
             return f"has no verdict: {reasons[0]}."

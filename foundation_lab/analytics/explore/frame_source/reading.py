@@ -43,7 +43,11 @@ from foundation_lab.recording.events import Events
 from foundation_lab.recording.frame_logs import is_of_a_run
 from foundation_lab.recording.overview import cautions_on_run
 from foundation_lab.recording.schema import SAMPLE
-from foundation_lab.recording.unknown_outcomes import without_old_mark
+from foundation_lab.recording.unknown_outcomes import (
+    has_placeholders,
+    lacks_outcomes,
+    without_old_mark,
+)
 from foundation_lab.recording.work.kinds import OBSERVED, REQUESTS, kind_of_rows, without_outcomes
 from foundation_lab.tables.frame_table import AmbiguousDates
 from foundation_lab.tables.roles.log_columns import LogColumns
@@ -66,7 +70,9 @@ def read_frame(data: Any, query: Query) -> tuple[Scope, list[Subject]]:
     if isinstance(data, Events):
         frame = dataframes.with_facts_of(data, data.frame(SAMPLE))
     require_calls(frame)
-    rows = without_old_mark(frame, as_polars(frame)[0])
+    given = as_polars(frame)[0]
+    if (rows := without_old_mark(frame, given)) is not given:
+        frame = dataframes.with_facts_of(frame, rows)
     if rows.is_empty():
         raise ValueError("The dataframe has no rows to analyse.")
     layout.require_split_columns(rows)
@@ -89,7 +95,7 @@ def read_frame(data: Any, query: Query) -> tuple[Scope, list[Subject]]:
 def _of_log(log: logs.Log, query: Query, doubts: list[str]) -> tuple[Scope, list[Subject]]:
     """Return the scope and the subjects that the log's file would have."""
     run, rows = log.run, log.requests
-    if run.facts.unknown_outcomes:
+    if has_placeholders(run.facts) or lacks_outcomes(rows):
         doubts = [_UNKNOWN_FAILURES, *doubts]
     elif query.failed is None:  # `error` also has the statuses that count as successes
         doubts = on_uncounted_failures(rows.drop("error"))
@@ -110,7 +116,7 @@ def _of_log(log: logs.Log, query: Query, doubts: list[str]) -> tuple[Scope, list
         has_times=log.has_times,
         cautions=(*cautions, *log.cautions, *cautions_on_run(run.facts)),
     )
-    return scope, subjects.of_rows(rows, "duration", keys, label)
+    return scope, subjects.of_rows(rows, "duration", keys, label, may_lack_outcomes=True)
 
 
 def _with_streams(
@@ -370,7 +376,7 @@ class _Reader:
         rows, keys = _with_streams(rows, self.query, naming, kind.name)
         rows = rows if has_starts else rows.with_columns(start="time")
         found = subjects.of_rows(rows, column, keys, label, may_lack_outcomes=True)
-        if label.has_outcomes and not all(each.label.has_outcomes for each in found):
+        if label.has_outcomes and not any(each.label.has_outcomes for each in found):
             self.doubts.append(_UNKNOWN_FAILURES)
         return keys, found
 
