@@ -699,5 +699,5 @@ def _lost(work: Client, *, at_worst: bool = False) -> int:
     """Return the failed and stuck work, and `at_worst` also that of unknown outcome."""
     known = work.failed
     if known is None:  # the input omits some failures, or all
-        known = work.stuck + work.finished - work.ok
+        known = work.stuck + work.error + work.timeout + work.rejected + work.cancelled
     return known + work.unknown + work.unsure if at_worst else known

@@ -132,7 +132,7 @@ def _with_streams(
 
 def _on_missing_latencies(rows: pl.DataFrame) -> list[str]:
     """Flag the rows that have no latency although they did not fail. They may be timeouts."""
-    if "outcome" in rows.columns:
+    if "outcome" in rows.columns and rows["outcome"].count():
         rows = rows.filter(pl.col("outcome").cast(pl.String) == "ok")
     if not (count := rows["duration"].cast(pl.Float64).fill_nan(None).null_count()):
         return []
