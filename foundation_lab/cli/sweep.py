@@ -224,10 +224,6 @@ def find(
     found.
     """
     ((key, text),) = _pairs("Argument", [values]).items()
-    if not (at_most or at_least):
-        refuse(
-            "No limit specified. Pass one, such as --at-most p99=200ms or --at-least success=0.99."
-        )
     given = runnable(scenario, model, overrides)
     options = execution(context, out or folder_for(scenario))
     with reported(prints_cautions=not as_json) as problems:

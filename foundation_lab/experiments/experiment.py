@@ -18,8 +18,8 @@ import numpy as np
 
 from foundation_lab._interface.interrupts import heeding_interrupts
 from foundation_lab.analytics.judging.limits import Limit, limits_of, require_values, warn_of_units
-from foundation_lab.analytics.run_figures.journeys import Wanted, is_plain, wanted_for
-from foundation_lab.analytics.run_figures.metrics import MET, metric_named
+from foundation_lab.analytics.run_figures.journeys import Wanted, wanted_for
+from foundation_lab.analytics.run_figures.metrics import MET, metric_named, require_one_meaning
 from foundation_lab.analytics.run_figures.outcome import Outcome
 from foundation_lab.analytics.run_figures.own_values import collisions
 from foundation_lab.analytics.run_figures.requested import is_only_in_events, unmeasured
@@ -458,10 +458,8 @@ class Experiment:
 
     def _check_metrics(self, outcome: Outcome) -> None:
         """Report a misspelled metric with the first complete run, and not after the last."""
-        has_several_spans = len(outcome.declared) > 1  # a rare one may make a name ambiguous later
-        if has_several_spans:
-            for name in filter(is_plain, self._named_metrics):
-                metric_named(name, [outcome])
+        for name in self._named_metrics:
+            require_one_meaning(name, [outcome])
         if self._has_checked_metrics or outcome.error:
             return
         self._has_checked_metrics = True

@@ -38,6 +38,7 @@ from foundation_lab.analytics.run_figures.metrics import (
     names_of_kinds,
     note_on_work,
     percentile_of_sample,
+    require_one_meaning,
     usual_metrics,
 )
 from foundation_lab.analytics.run_figures.outcome import LATENCY, RESULT, RUN_COLUMNS
@@ -977,6 +978,8 @@ class Results(Result):
         limited = [limit.metric for limit in self.limits]
         if name == MET and self._has_objectives and MET not in limited:
             return Metric(MET, "flag", MET, derived=self._met)
+        if name not in {*self.chosen, *limited}:  # those were checked as the runs came in
+            require_one_meaning(name, self._outcomes)
         return metric_named(name, self._outcomes)
 
     def _met(self, outcome: Outcome) -> bool:

@@ -12,6 +12,7 @@ from foundation_lab import (
     Backend,
     Consumer,
     Outage,
+    Pause,
     Queue,
     Simulation,
     SlowDown,
@@ -20,6 +21,7 @@ from foundation_lab import (
     inject,
     lab,
 )
+from foundation_lab.agents import AgentRegistry, Coordinator, MajorityVote, Network
 from tests.cli.running import command_line
 from tests.verdicts.numbers import NUMBERS
 
@@ -104,3 +106,16 @@ def test_verbs_agree_on_one_run(number, tmp_path):
     is_as_strict = all("." in metric for metric in limits) and not gate.cautions
     if is_as_strict or not gate:
         assert bool(tolerated) == bool(gate)
+
+
+def test_fault_sweep_tolerates_the_usual_loss_of_sessions():
+    def votes(seed=1):
+        sim = Simulation(seed)
+        registry = AgentRegistry(sim, network=Network(sim, latency=0.05, loss=0.1))
+        voters = [registry.register(name).name for name in "abc"]
+        vote = MajorityVote("deploy?", ["yes", "no"], ballot=lambda agent: "yes")
+        Coordinator(sim, registry).repeat(voters, vote, interval=0.5, timeout=0.3)
+        return sim
+
+    options = {"until": 20, "seeds": 1, "workers": 0, "at_most": {"p99": 1}}
+    assert lab.fault_sweep(votes, faults=[Pause(service="a", duration=0.1)], **options)

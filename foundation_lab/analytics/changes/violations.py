@@ -70,6 +70,10 @@ def _in_text(rule: str) -> str:
 def _changes(step: Step) -> Iterator[ChangedRule]:
     before, after = _violations(step.before.defects), _violations(step.after.defects)
     count = len(step.after.defects)
+    if (with_bugs := _runs_with_bugs(step.after)) and not _runs_with_bugs(step.before):
+        text = with_variant(step.phrase, "the model now has a bug, so its figures are unreliable")
+        share = with_bugs / count
+        yield ChangedRule(text, is_new=True, rule="no defects", setting=step.setting, share=share)
     for key in before | after:
         subject, _ = key
         rule = _in_text(subject)
@@ -83,6 +87,11 @@ def _changes(step: Step) -> Iterator[ChangedRule]:
             text = f"{rule} is no longer {'violated' if is_checked else 'checked'}"
             headline = with_variant(step.phrase, text)
             yield ChangedRule(headline, is_new=False, rule=rule, setting=step.setting)
+
+
+def _runs_with_bugs(side: Side) -> int:
+    """Count the runs with a defect that breaks no rule, such as a call that never ran."""
+    return sum(any(not defect._rule for defect in defects) for defects in side.defects)
 
 
 def _violations(runs: Sequence[Sequence[Defect]]) -> Counter[tuple[str, int]]:

@@ -33,6 +33,7 @@ from foundation_lab.telemetry.events import agent, fault
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
+    from foundation_lab.analytics.objectives.verdicts import Verdict
     from foundation_lab.recording.objectives.declaring import Objective
 
 
@@ -43,7 +44,7 @@ class Counterfactual(NamedTuple):
     end-to-end streams, unless only one kind of work was asked for. `bad_shares` has its share of
     bad work for each objective for which the run used some of its error budget. `separate_faults`
     counts the faults of the run that can be left out one by one. `kept_rules` are violated in
-    the run, but hold in this repeat.
+    the run, but hold in this repeat. Likewise, only the run misses the `kept_objectives`.
     """
 
     ledger: Ledger
@@ -54,6 +55,7 @@ class Counterfactual(NamedTuple):
     bad_shares: Mapping[Objective, float] = {}
     separate_faults: int = 1
     kept_rules: tuple[str, ...] = ()
+    kept_objectives: tuple[Verdict, ...] = ()
 
 
 class Finding(NamedTuple):

@@ -446,6 +446,14 @@ def metric_named(name: str, outcomes: Sequence[Outcome]) -> Metric:
     return with_declared_unit(metric, outcomes)
 
 
+def require_one_meaning(name: str, outcomes: Iterable[Outcome]) -> None:
+    """Raise `UnknownName` if a plain name is ambiguous in any run, as a rare span can make it."""
+    if journeys.is_plain(name):
+        for outcome in outcomes:
+            if len(outcome.declared) > 1:
+                metric_named(name, [outcome])
+
+
 def with_declared_unit(metric: Metric, outcomes: Sequence[Outcome]) -> Metric:
     """Return a built-in metric with its unit, if a SimPy model declares one."""
     if metric.is_measured or metric.kind == "events" or not any(o.time_unit for o in outcomes):

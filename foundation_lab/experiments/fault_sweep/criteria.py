@@ -69,12 +69,14 @@ class Criteria:
         limits: The caller's limits, and the model's objectives as they apply to single streams.
         declared: The model's objectives, without their periods.
         streams: The names of the streams.
+        kinds: The names of whole kinds of work, such as all sessions, which can be lost too.
         ignored: The metrics of the gaps that runs have even without a fault.
     """
 
     limits: tuple[Limit, ...]
     declared: tuple[Limit, ...]
     streams: tuple[str, ...]
+    kinds: tuple[str, ...] = ()
     ignored: frozenset[str] = field(default_factory=frozenset)
 
     @classmethod
@@ -88,13 +90,16 @@ class Criteria:
             expanded = [one for limit in limits for one in _on_each(limit, limits, run) or [limit]]
             expanded += [one for own in general for one in _on_each(own, [*limits, *general], run)]
         declared = [*general, *declared_limits([run], with_period=True)]
-        return cls(tuple(dict.fromkeys(expanded)), tuple(dict.fromkeys(declared)), tuple(streams))
+        kinds = [*(work.name for _, work in run.kinds), *(work.name for work in run.journeys[1:])]
+        distinct = tuple(dict.fromkeys(expanded)), tuple(dict.fromkeys(declared))
+        return cls(*distinct, tuple(streams), tuple(kinds))
 
     def objectives(self, periods: Iterable[tuple[float, float]]) -> tuple[Objective, ...]:
         """Return the objectives that measure each period, in order."""
         limited = (each.metric for each in (*self.limits, *self.declared))
         metrics = [metric for metric in limited if names.unit_of(names.split(metric)[1])]
         metrics += [names.join(one, key) for one in self.streams for key in ("error_rate", "count")]
+        metrics += [names.join(one, "error_rate") for one in self.kinds]
         return tuple(
             Objective.named(metric, start=start, until=until)
             for start, until in periods
@@ -128,7 +133,8 @@ class Criteria:
         if usual is not None:
             before = _values_by_period(usual)
             doubts[:0] = self._on_stopped_streams(by_period, before)
-            by_period = {name: by_period[name] for name in by_period if None not in before[name]}
+            usable = (name for name in by_period if None not in before.get(name, [None]))
+            by_period = {name: by_period[name] for name in usable}
         return Trial(
             run.digest,
             missed={limit: text for limit, text in missed.items() if limit not in undecided},

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from typing import Any, Final, cast
@@ -165,7 +166,8 @@ def _measured(run: Recording, work: str | None = None, thresholds: Thresholds = 
     elif not all(map(measured.begins_like, counterfactuals)):
         caution = _NOT_DETERMINISTIC
     splits = splits_of(run, measured.faults, without_any, counterfactuals)
-    return Impact(run, effects, episodes, caution, _splits=splits, _violations=violations)
+    found = Impact(run, effects, episodes, caution, _splits=splits, _violations=violations)
+    return replace(found, _new_misses=without_any.kept_objectives)
 
 
 def _recording_of(given: Any) -> Recording:

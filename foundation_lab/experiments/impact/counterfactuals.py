@@ -11,13 +11,16 @@ from foundation_lab.analytics.changes.violations import kept_rules
 from foundation_lab.analytics.fault_effects.counterfactual import Counterfactual
 from foundation_lab.analytics.fault_effects.reactions import reactions_of
 from foundation_lab.analytics.objectives.error_budget import bad_shares
+from foundation_lab.analytics.objectives.verdicts import Verdict, objectives
 from foundation_lab.analytics.streams.end_to_end import derived_work
 from foundation_lab.analytics.streams.ledger import ledger_of
 from foundation_lab.errors import InvalidRecording, ignoring_warnings
 from foundation_lab.experiments.models.carried_state import InheritedState, require_same_start
 from foundation_lab.experiments.models.source import model_to_repeat, obstacle_to_unasked_rerun
 from foundation_lab.experiments.rerun_progress import RerunProgress
+from foundation_lab.recording.excerpt import copy_of
 from foundation_lab.recording.fault_spans import fault_spans
+from foundation_lab.recording.objectives.stored import applied_to, with_applied
 from foundation_lab.recording.origin import Repeatable, obstacle_to_redeclaring
 from foundation_lab.recording.recording import Recording
 from foundation_lab.simulation.ending.finished_runs import free_finished_runs
@@ -119,6 +122,7 @@ def counterfactual_without(
         bad_shares(run, repeat),
         separate,
         kept_rules(Side.of(0, run), Side.of(1, repeat)),
+        _kept_objectives(run, repeat),
     )
     del repeat
     free_finished_runs()
@@ -127,6 +131,16 @@ def counterfactual_without(
         if len(left_out) == len(plans):
             known[None, work] = counterfactual
     return counterfactual
+
+
+def _kept_objectives(run: Recording, repeat: Recording) -> tuple[Verdict, ...]:
+    missed = [each for each in objectives(run) if each.verdict == "missed"]
+    if not missed:
+        return ()
+    judged = copy_of(repeat)
+    judged.facts = with_applied(repeat.facts, applied_to(run.facts))
+    met = {each.objective for each in objectives(judged) if each.met}
+    return tuple(each for each in missed if each.objective in met)
 
 
 def _repeat(

@@ -33,6 +33,7 @@ from foundation_lab.experiments.impact.violations import (
     rules_violated_by,
     with_violations,
 )
+from foundation_lab.experiments.impact.wording import on_new_miss
 from foundation_lab.recording.advisories import advisories_on
 from foundation_lab.recording.failures.cautions import cautions_on_failures
 from foundation_lab.recording.fault_names import fault_labels
@@ -85,6 +86,7 @@ class Impact(Result):
     caution: str = ""
     _splits: dict[Verdict, Split] = field(default_factory=dict, kw_only=True)
     _violations: tuple[Violation, ...] = field(default=(), kw_only=True)
+    _new_misses: tuple[Verdict, ...] = field(default=(), kw_only=True)
 
     @property
     def table(self) -> pl.DataFrame:
@@ -192,6 +194,9 @@ class Impact(Result):
     @cached_property
     def _card(self) -> Card:
         card = fault_card(self.recording, self.episodes, self._shown_rows, self._violations)
+        is_harmless = not (self._violations or any(row.is_harmed for row in self._shown_rows))
+        if is_harmless and self._new_misses:  # a change can be small, and yet cross a limit
+            card = replace(card, headline=on_new_miss(self._new_misses[0], self.recording.clock))
         reactions = reaction_lines(self.episodes, formatter_of(self.recording))
         of_run = [*cautions_on_run(self.recording.facts), *cautions_on_failures(self.recording)]
         on_drain = advice_on(self.recording)

@@ -12,12 +12,13 @@ from foundation_lab.analytics.explore.wording.phrases import (
 )
 from foundation_lab.analytics.fault_effects.episodes import overlapping
 from foundation_lab.analytics.fault_effects.reactions import FALLBACKS, OPENINGS
+from foundation_lab.analytics.objectives.verdicts import label_of
 from foundation_lab.analytics.streams.end_to_end import is_derived
 from foundation_lab.documents.cells import Remarked, Strong
 from foundation_lab.experiments.impact.ranking import leading_metric
 from foundation_lab.measures.metrics import UNITS
 from foundation_lab.measures.open_figures import bounds_of
-from foundation_lab.prose import code
+from foundation_lab.prose import code, sentence
 from foundation_lab.recording.fault_names import name_faults
 from foundation_lab.recording.work.kinds import KINDS
 from foundation_lab.telemetry.fault_kinds import traits_of
@@ -31,8 +32,10 @@ if TYPE_CHECKING:
     from foundation_lab.analytics.fault_effects.episodes import Occurrence
     from foundation_lab.analytics.fault_effects.fault_table import FaultRow
     from foundation_lab.analytics.fault_effects.reactions import Reaction
+    from foundation_lab.analytics.objectives.verdicts import Verdict
     from foundation_lab.experiments.impact.violations import Violation
     from foundation_lab.recording.work.kinds import Kind
+    from foundation_lab.units.clock import Clock
     from foundation_lab.units.values import Formatter
 
 _SCOPES: Final = {
@@ -71,6 +74,14 @@ def on_violation(violation: Violation, write: Formatter) -> str:
     if needed:
         return f"{needed} faults together violated {rule}: {timed_name(faults, write)}"
     return f"the faults violated {rule}, which holds without them; no single cause is known"
+
+
+def on_new_miss(verdict: Verdict, clock: Clock) -> str:
+    """Return the headline for an objective that is missed only with the faults."""
+    objective, value = label_of(verdict, clock), verdict.observed_text
+    return sentence(
+        f"the objective {objective} is met without faults, and missed with them ({value})"
+    )
 
 
 def fault_name(faults: Sequence[Occurrence]) -> str:

@@ -46,7 +46,7 @@ def numbers_of(values: pl.Series) -> pl.Series:
 
 def are_durations(texts: pl.Series) -> bool:
     """Return whether a recorded field holds `timedelta` values, which are read as seconds."""
-    return texts.str.contains(_DURATION).any()
+    return texts.dtype.to_python() is str and texts.str.contains(_DURATION).any()
 
 
 def number_in(text: str) -> float | None:

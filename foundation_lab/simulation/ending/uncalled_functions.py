@@ -15,7 +15,7 @@ from __future__ import annotations
 import sys
 from functools import lru_cache
 from inspect import CO_GENERATOR
-from itertools import dropwhile, takewhile
+from itertools import dropwhile, pairwise, takewhile
 from traceback import walk_stack
 from typing import TYPE_CHECKING, Any, Final
 
@@ -57,6 +57,20 @@ def check_returned_function(source: object, result: object) -> None:
             f"The function {name!r} was returned by {place} and never called, so it did nothing. "
             f"Add the parentheses, as in 'lambda: db.request()'."
         )
+
+
+def check_end_of_request(source: object, result: object) -> None:
+    """Note a defect if the generator of a request ended with a line like ``return db.request``."""
+    code, name = getattr(source, "__code__", None), getattr(result, "__name__", None)
+    if code is not None and name in _returned_attributes(code):
+        check_returned_function(source, result)
+
+
+@lru_cache(maxsize=256)
+def _returned_attributes(code: CodeType) -> set[str]:
+    steps = pairwise(steps_of(code))
+    kinds = "LOAD_ATTR", "RETURN_VALUE"
+    return {first.argval for first, then in steps if (first.opname, then.opname) == kinds}
 
 
 def _waiting_frames(process: object) -> Iterator[FrameType]:

@@ -42,7 +42,7 @@ def app(seed=1, *, is_nested=False, keep="events", checks_from_seed=0):
         lambda: lab.gate(app, seeds=3, at_most=LIMIT, overrides={"checks_from_seed": 2}, **OPTIONS),
         lambda: lab.sweep(app, seeds=1, metrics=["p99"], **OPTIONS),
         lambda: lab.sweep(app, seeds=1, **OPTIONS).summary("p99"),
-        lambda: lab.sweep(app, seeds=1, **OPTIONS).best("p99"),
+        lambda: lab.sweep(app, {"checks_from_seed": [9, 0]}, seeds=1, **OPTIONS).best("p99"),
         lambda: lab.find(app, "checks_from_seed", [0], at_most=LIMIT, **OPTIONS),
     ],
     ids=["run", "gate", "aggregates", "later seed", "sweep", "summary", "best", "find"],

@@ -4,8 +4,8 @@ import json
 
 import pytest
 
-from foundation_lab import Backend, Simulation, Workload, constant_rate, lab
-from foundation_lab.errors import DoubtfulUserWarning
+from foundation_lab import Backend, Simulation, SlowDown, Workload, constant_rate, lab
+from foundation_lab.errors import DoubtfulUserWarning, ModelDefect
 from tests.cli.running import command_line
 
 MAIL = """
@@ -98,3 +98,37 @@ def test_loss_is_a_regression_only_if_it_is_new():
     assert verdicts(before) == {"p99": "missed"}
     assert verdicts(after) == {"p99": "met", "web.error_rate": "missed"}
     assert not lab.compare(before, after).regressions
+
+
+def test_new_defect_is_a_regression_although_it_looks_faster():
+    def model(seed=1, *, has_bug=False):
+        sim = Simulation(seed)
+        db = Backend(sim, "db", service_time=0.01)
+
+        def forgetful():
+            yield 0
+            return db.request
+
+        Workload(sim, "web", constant_rate(10), forgetful if has_bug else db.request)
+        return sim
+
+    with pytest.warns(ModelDefect):
+        broken = lab.run(model, until=10, overrides={"has_bug": True})
+    assert [each.measure for each in lab.compare(lab.run(model, until=10), broken).regressions] == [
+        "rule"
+    ]
+    assert not lab.compare(broken, broken).regressions
+
+
+@pytest.mark.parametrize(("limit", "is_named"), [("11ms", True), ("12ms", False), ("9ms", False)])
+def test_impact_names_an_objective_that_a_small_change_breaks(limit, is_named):
+    fault = SlowDown(service="db", start=5, duration=5, factor=1.15)
+    run = lab.run(shop, until=20, overrides={"error_rate": 0, "limits": ()}, inject=[fault])
+    impact = lab.impact(run.with_objectives(at_most={"p99": limit}))
+    assert ("objective" in impact.headline) == is_named
+
+
+def test_command_searches_with_the_objectives_alone(tmp_path):
+    options = "--until", 5, "--workers", 0, "--json"
+    done = command_line("find", f"{__file__}:shop", "error_rate=0.5,0", *options, folder=tmp_path)
+    assert (done.returncode, json.loads(done.stdout)["value"]) == (0, 0)
