@@ -41,7 +41,10 @@ def test_headline_has_a_clause_for_each_run():
         name: kiosk_run(seconds=s, at_most={"web.p99": 0.3}) for name, s in (("a", 1), ("b", 0.1))
     }
     headline = lab.overview(runs).headline
-    assert (names_in(headline), numbers_in(headline)) == (["a", "web", "b"], [0, 1, 1, 1])
+    assert (names_in(headline), numbers_in(headline)) == (
+        ["a", "web", "b", "web"],
+        [0, 1, 1, 2],
+    )  # b loses work
 
 
 def test_without_objectives_the_headline_names_the_streams_with_failures():
