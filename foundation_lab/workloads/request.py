@@ -96,7 +96,7 @@ def entered(ledger: Ledger, call: Callable[[], Any]) -> Generator[Any, Any, str]
             if callable(result) and sim.now == started:  # a lookup that takes time may be meant
                 from foundation_lab.simulation.ending import uncalled_functions  # noqa: PLC0415  (for a fast start)
 
-                uncalled_functions.check_end_of_request(call, result)
+                uncalled_functions.check_instant_request(call, result)
             listed = unstarted_call_in(result) if type(result) in {list, tuple} else None
             del result
             if listed is not None and listed() is None:

@@ -104,7 +104,7 @@ def test_network_passed_as_a_name_warns() -> None:
         ("generator", 0.1, 0),
     ],
 )
-def test_instant_request_that_returns_its_work_uncalled_warns_once(
+def test_instant_request_that_returns_its_work_uncalled_is_one_defect(
     returned: str, seconds: float, warnings: int, recwarn: pytest.WarningsRecorder
 ) -> None:
     sim = Simulation(seed=1)
@@ -118,4 +118,4 @@ def test_instant_request_that_returns_its_work_uncalled_warns_once(
 
     Workload(sim, "web", constant_rate(1), call)
     sim.run(until=3)
-    assert sum("'web'" in str(each.message) for each in recwarn) == warnings
+    assert len(sim.recording.facts.defects) == len(recwarn) == warnings

@@ -14,8 +14,8 @@ from __future__ import annotations
 
 import sys
 from functools import lru_cache
-from inspect import CO_GENERATOR
-from itertools import dropwhile, pairwise, takewhile
+from inspect import CO_GENERATOR, isgeneratorfunction
+from itertools import dropwhile, takewhile
 from traceback import walk_stack
 from typing import TYPE_CHECKING, Any, Final
 
@@ -59,18 +59,11 @@ def check_returned_function(source: object, result: object) -> None:
         )
 
 
-def check_end_of_request(source: object, result: object) -> None:
-    """Note a defect if the generator of a request ended with a line like ``return db.request``."""
-    code, name = getattr(source, "__code__", None), getattr(result, "__name__", None)
-    if code is not None and name in _returned_attributes(code):
+def check_instant_request(source: object, result: object) -> None:
+    """Check the `result` of a user's generator that was a whole request, and took no time."""
+    module = getattr(source, "__module__", None) or ""
+    if isgeneratorfunction(source) and module.partition(".")[0] != PRODUCT:
         check_returned_function(source, result)
-
-
-@lru_cache(maxsize=256)
-def _returned_attributes(code: CodeType) -> set[str]:
-    steps = pairwise(steps_of(code))
-    kinds = "LOAD_ATTR", "RETURN_VALUE"
-    return {first.argval for first, then in steps if (first.opname, then.opname) == kinds}
 
 
 def _waiting_frames(process: object) -> Iterator[FrameType]:
