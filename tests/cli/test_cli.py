@@ -345,7 +345,7 @@ def test_tables_fit_the_width_of_the_terminal(columns: str, path: Path, tmp_path
 def test_missed_objective_exits_with_1_and_keeps_the_recording(path: Path, tmp_path: Path) -> None:
     arguments = (
         "run", path, "--until", 2, "--out", "r", "--no-report",
-        "--set", "objectives[0].at_least=1.5",
+        "--set", "objectives[0]={client: web, metric: p50, at_most: 1us}",
     )  # fmt: skip
     done = command_line(*arguments, folder=tmp_path)
     assert done.returncode == 1
@@ -485,7 +485,7 @@ def test_force_replaces_only_aggregates_by_aggregates(path: Path, tmp_path: Path
 def test_missed_objective_of_a_run_with_aggregates_exits_with_1(path: Path, tmp_path: Path) -> None:
     done = command_line(
         "run", path, "--until", 2, "--out", "a.json", "--keep", "aggregates",
-        "--set", "objectives[0].at_least=1.5", folder=tmp_path,
+        "--set", "objectives[0]={client: web, metric: p50, at_most: 1us}", folder=tmp_path,
     )  # fmt: skip
     assert done.returncode == 1
     assert "missed" in done.stdout

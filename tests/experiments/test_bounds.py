@@ -94,7 +94,7 @@ def test_gap_is_between_the_nearest_bounds(first, second, gap):
     assert gap_between(first, second) == gap
 
 
-@pytest.mark.parametrize(("limit", "ranked"), [(0.3, [20]), (1, [20, 1])])
+@pytest.mark.parametrize(("limit", "ranked"), [(0.3, [20]), ("100%", [20, 1])])
 def test_best_needs_both_bounds_within_a_limit(results, limit, ranked):
     frame = results.best("throughput", at_most={"error_rate": limit}).frame
     assert frame.filter(frame["verdict"] != "excluded")[SLOTS].to_list() == ranked

@@ -171,7 +171,7 @@ def _offsets_of_one_clock(roots: pl.DataFrame) -> tuple[dict[int, float], list[s
 
 
 def _seconds(request: Request, served: dict[int, float]) -> float | None:
-    if request.outcome not in {"ok", "error"}:
+    if request.outcome not in {"ok", "error", None}:  # a log need not have outcomes
         return None
     # A request that a crash ended in the queue has a service time of 0.
     return served.get(request.sequence, (request.end - request.start) * NANO) or None
