@@ -176,7 +176,8 @@ def _of_requests(
         for caution in (*gaps_in(side.facts).values(), *cautions_on_failures(side))
     )
     notes = (*found.notes, *on_data, *_on_unsure_work(sides), *_on_other_work(before, after))
-    if sides.failed is not None:
+    has_no_outcomes = not any(sides.error_rates) and not isinstance(before, Events)
+    if sides.failed is not None or has_no_outcomes:
         return replace(found, notes=notes)
     rates = (each.low if each and each.low == each.high else None for each in sides.error_rates)
     return replace(found, notes=notes, _error_rates=tuple(rates))

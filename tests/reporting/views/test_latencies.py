@@ -100,7 +100,7 @@ def test_lone_failure_fills_its_window(explored):
 
 
 def test_script_gets_the_counts_of_each_window(explored):
-    groups = (3, 0.1, 1, "ok"), (1, 0.1, 1, None), (1, 0.305, 1, "error")
+    groups = (3, 0.1, 1, "ok"), (1, 0.1, 1, "timeout"), (1, 0.305, 1, "error")
     view = explored(*groups, recording=blank_recording(0.6))
     assert (view.data["total"][10::20], view.data["failed"][10::20]) == ([4, 1, 0], [1, 1, 0])
     assert view.data["edges"] == [n / 100 for n in range(61)]

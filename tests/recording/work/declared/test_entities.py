@@ -153,7 +153,7 @@ def two_wards(seed, names=("walk_in", "urgent")):
 
 
 def test_a_gate_does_not_choose_between_two_declared_entities():
-    with pytest.raises(ValueError, match=r"'walk_in\.p99' or 'urgent\.p99'"):
+    with pytest.raises(ValueError, match=r"'walk_in\.p99', 'urgent\.p99'"):
         lab.gate(two_wards, at_most={"p99": 5}, **IN_PROCESS)
     summary = lab.sweep(two_wards, [{}], **IN_PROCESS).summary()
     means = summary.filter(summary["metric"].str.ends_with(".mean"))
