@@ -90,11 +90,12 @@ def test_a_resource_has_no_name(kind):
         kind(fl.Simulation(), "nurse")
 
 
-def test_a_cached_lookup_may_return_a_function(recwarn):
+@pytest.mark.parametrize("miss_at", [0, 1])
+def test_a_cached_lookup_may_return_a_function(miss_at, recwarn):
     shop = Shop()
 
     def discover():
-        if shop.sim.now < 1:
+        if shop.sim.now == miss_at:
             yield from shop.db.request()
         return shop.db.request
 

@@ -93,10 +93,11 @@ def entered(ledger: Ledger, call: Callable[[], Any]) -> Generator[Any, Any, str]
     try:
         result = yield from invoke(call)
         if result is not None:
-            if callable(result) and sim.now == started:  # a lookup that takes time may be meant
+            if callable(result):
                 from foundation_lab.simulation.ending import uncalled_functions  # noqa: PLC0415  (for a fast start)
 
-                uncalled_functions.check_instant_request(call, result)
+                is_instant = sim.now == started
+                uncalled_functions.check_request(sim._ending, call, result, is_instant=is_instant)
             listed = unstarted_call_in(result) if type(result) in {list, tuple} else None
             del result
             if listed is not None and listed() is None:

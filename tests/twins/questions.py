@@ -243,10 +243,13 @@ def gate(twin: Twin) -> Iterator[Answer]:
     above, below, prefix = {}, {}, "" if twin.way.is_declared else "journeys."
     for stream, clients in twin.streams.items():
         true = twin.counted.figures(clients)
-        for metric in ("mean", "p99", "success"):
+        for metric in ("mean", "p99"):
             below[f"{prefix}{stream}.{metric}"] = true[metric] * (1 - GATE_MARGIN)
-            if metric != "success" or true[metric] < 1:
-                above[f"{prefix}{stream}.{metric}"] = true[metric] * (1 + GATE_MARGIN)
+            above[f"{prefix}{stream}.{metric}"] = true[metric] * (1 + GATE_MARGIN)
+        errors = 1 - true["success"]
+        if errors:
+            below[f"{prefix}{stream}.error_rate"] = errors * (1 - GATE_MARGIN)
+        above[f"{prefix}{stream}.error_rate"] = errors + (1 - errors) * GATE_MARGIN
 
     options = {"seeds": [twin.seed], "until": twin.system.until, "workers": 0}
     for expected, at_most, at_least in (("met", above, below), ("missed", below, above)):

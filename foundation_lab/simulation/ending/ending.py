@@ -70,6 +70,7 @@ class Ending:
         unsent: The callbacks that send the pending alerts of each open watch.
         defects: The defects that `conclude` has found.
         skipped: By their text, the defects of `note_skipped_work`, which need no `conclude`.
+        lookups: The code of the requests that took time to return a function.
         cpu_time_at_start: The CPU time of the process when the simulation was created.
         is_drained: Whether the simulation has been drained; see `simulation.drain`.
         is_interrupted: Whether Ctrl-C ended its latest run.
@@ -86,6 +87,7 @@ class Ending:
         self.unsent: list[Callable[[], None]] = []
         self.defects: tuple[Defect, ...] = ()
         self.skipped: dict[str, Defect] = {}
+        self.lookups: set[object] = set()
         self.cpu_time_at_start = time.process_time()
         self.is_drained = False
         self.is_interrupted = False

@@ -14,7 +14,7 @@ from __future__ import annotations
 
 import sys
 from functools import lru_cache
-from inspect import CO_GENERATOR, isgeneratorfunction
+from inspect import CO_GENERATOR
 from itertools import dropwhile, takewhile
 from traceback import walk_stack
 from typing import TYPE_CHECKING, Any, Final
@@ -29,6 +29,8 @@ from foundation_lab.telemetry.real_threads import module_of
 if TYPE_CHECKING:
     from collections.abc import Iterator
     from types import CodeType, FrameType
+
+    from foundation_lab.simulation.ending.ending import Ending
 
 _SENDERS: Final = {f"{PRODUCT}.workloads.request", f"{PRODUCT}.services.queue.consumer"}
 _DROP_ANSWERS: Final = {*_SENDERS, f"{PRODUCT}.agents.agent"}
@@ -52,18 +54,31 @@ def check_returned_function(source: object, result: object) -> None:
     if _is_whole_work(frames) or (
         code is not None and _has_no_effect(code) and _is_dropped(frames)
     ):
-        place = "a function" if code is None else place_text(code, code.co_firstlineno)
-        sim._ending.note_skipped_work(
-            f"The function {name!r} was returned by {place} and never called, so it did nothing. "
-            f"Add the parentheses, as in 'lambda: db.request()'."
-        )
+        sim._ending.note_skipped_work(_on_uncalled(result, code))
 
 
-def check_instant_request(source: object, result: object) -> None:
-    """Check the `result` of a user's generator that was a whole request, and took no time."""
-    module = getattr(source, "__module__", None) or ""
-    if isgeneratorfunction(source) and module.partition(".")[0] != PRODUCT:
+def check_request(ending: Ending, source: object, result: object, *, is_instant: bool) -> None:
+    """Check the function that a user's generator returned at the end of a request.
+
+    A generator that ever takes time may be a lookup, which is instant only when it is cached.
+    """
+    code, module = getattr(source, "__code__", None), getattr(source, "__module__", None) or ""
+    if code is None or not code.co_flags & CO_GENERATOR or module.partition(".")[0] == PRODUCT:
+        return
+    if not is_instant:
+        ending.lookups.add(code)
+        ending.skipped.pop(_on_uncalled(result, code), None)
+    elif code not in ending.lookups:
         check_returned_function(source, result)
+
+
+def _on_uncalled(function: object, code: CodeType | None) -> str:
+    name = getattr(function, "__name__", "function")
+    place = "a function" if code is None else place_text(code, code.co_firstlineno)
+    return (
+        f"The function {name!r} was returned by {place} and never called, so it did nothing. "
+        f"Add the parentheses, as in 'lambda: db.request()'."
+    )
 
 
 def _waiting_frames(process: object) -> Iterator[FrameType]:
