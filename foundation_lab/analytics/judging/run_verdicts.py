@@ -21,7 +21,7 @@ from foundation_lab.analytics.objectives.indicators.doubts import (
     on_unnamed_work,
 )
 from foundation_lab.analytics.objectives.table import UNITS, Check, ObjectiveTable, Setting
-from foundation_lab.analytics.objectives.verdicts import label_of, objectives, target_of
+from foundation_lab.analytics.objectives.verdicts import label_of, objectives, subject_of, target_of
 from foundation_lab.documents.card import Card
 from foundation_lab.documents.cells import Phrase, Strong, Worded
 from foundation_lab.documents.table import Column, Table
@@ -32,6 +32,7 @@ from foundation_lab.recording.objectives.directions import on_reversed_limits
 from foundation_lab.recording.objectives.stored import objectives_in
 from foundation_lab.recording.time_units import formatter_of
 from foundation_lab.units.clock import Clock
+from foundation_lab.units.formatting import joined
 from foundation_lab.units.values import SHARE, TEXT, TIME, Formatter
 
 if TYPE_CHECKING:
@@ -73,7 +74,11 @@ def verdict_table(
         clock = run.clock
         cautions += dict.fromkeys(filter(None, (doubt_on(run, each) for each in declared)))
         cautions += [*on_limits_beyond_the_run(run, declared), *on_unnamed_work(run, declared)]
-    return VerdictTable(_card_of(judged.verdicts, clock, splits, cautions), not judged.fails)
+    card = _card_of(judged.verdicts, clock, splits, cautions)
+    if implied := [subject_of(each) for each in judged.verdicts[len(declared) :]]:
+        note = f"the objectives imply the limit on {joined(implied)}"
+        card = replace(card, footer=[note, *card.footer])
+    return VerdictTable(card, not judged.fails)
 
 
 def _card_of(
