@@ -181,7 +181,8 @@ def test_a_consumer_that_polls_an_empty_queue_has_not_changed(tmp_path, poll):
         traces.add("loader", "process", CONSUMER, now + 0.02, now + 0.05, **source)
     recording = traces.read(tmp_path)
     assert "loader" not in str(lab.investigate(recording))
-    assert lab.anomalies(recording, by="service").frame.is_empty()
+    found = lab.anomalies(recording, by="service").frame
+    assert found["metric"].to_list() == ["throughput"]  # no message came for 30 s
 
 
 def test_anomalies_judges_a_database_without_spans_as_investigate_does(tmp_path):

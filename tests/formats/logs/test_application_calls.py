@@ -75,9 +75,9 @@ def test_statements_of_postgresql_are_named_without_their_values(read):
     ]
     recording = read(f"2026-03-02 12:00:0{n}.000 UTC [7] LOG:  {t}" for n, t in enumerate(texts))
     assert calls(recording) == [
-        ("SELECT orders", "ok", 1.50025),
-        ("UPDATE stock", "ok", 0.02),
-        (None, "ok", 0.003),
+        ("SELECT orders", None, 1.50025),
+        ("UPDATE stock", None, 0.02),
+        (None, None, 0.003),
     ]
     assert "s3cret" not in recording.describe()
     assert recording.frame("log.record").height == len(texts)
@@ -101,4 +101,4 @@ def test_figures_of_postgresql_come_with_a_caution_about_the_missing_statements(
 def test_postgresql_may_write_its_other_formats(read, line):
     texts = ("create table if not exists a(b int)", "select extract(day from b) from a", "commit")
     recording = read(line % f"duration: 2.000 ms  statement: {text}" for text in texts)
-    assert calls(recording) == [(name, "ok", 0.002) for name in ("CREATE a", "SELECT a", "COMMIT")]
+    assert calls(recording) == [(name, None, 0.002) for name in ("CREATE a", "SELECT a", "COMMIT")]

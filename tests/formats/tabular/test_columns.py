@@ -117,7 +117,7 @@ def test_parent_is_found_by_its_id_and_not_by_the_times():
 
 @pytest.mark.parametrize("codes", [[200, 99], [500, 404]], ids=["not all", "no 200"])
 def test_code_is_a_status_only_if_its_values_show_it(codes):
-    assert set(calls(code=codes)["outcome"]) == {"ok"}
+    assert set(calls(code=codes)["outcome"]) == {None}
 
 
 @pytest.mark.parametrize(

@@ -1,5 +1,7 @@
 """Work that certainly took no virtual time is a defect, and its healthy look-alikes are not."""
 
+# lab: allow-sleep-in-file the sleeps are the mistakes under test, and last a nanosecond
+
 import asyncio
 import time
 from functools import partial

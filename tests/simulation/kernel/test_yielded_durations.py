@@ -19,7 +19,7 @@ def times_out(sim, delay):
 def awaits(sim, delay):
     async def wait():
         await sim.timeout(delay)
-        await asyncio.sleep(0)
+        await asyncio.sleep(0)  # lab: allow-sleep it takes no time
 
     yield from sim.call(wait())
 
