@@ -8,6 +8,7 @@ from foundation_lab import (
     Queue,
     RateLimiter,
     Simulation,
+    SlowDown,
     TokenBucket,
     Workload,
     constant_rate,
@@ -47,6 +48,12 @@ def test_search_meets_the_objectives_with_or_without_limits(period, limits):
     (step,) = found.steps.filter(value=3, limit=0.3).to_dicts()
     assert (step["estimate"], step["met"]) == (pytest.approx(0.259, abs=0.003), step["runs"])
     assert "300 ms" in found.headline
+
+
+def test_search_ignores_what_happens_outside_the_period_of_an_objective():
+    options = OPTIONS | {"inject": [SlowDown(service="db", start=0, duration=2, factor=2)]}
+    assert lab.find(shop, "slots", [9], overrides={"objective": {"start": 4}}, **options)
+    assert not lab.find(shop, "slots", [9], overrides={"objective": {}}, **options)
 
 
 def test_search_without_limits_or_objectives_is_refused():
