@@ -43,7 +43,7 @@ class Model(Protocol):
     Attributes:
         first_seed: The seed of the first run, if only a number of seeds is given.
         layout: Its services.
-        basis: What it rests on, if it was learned from traces.
+        basis: The source data and assumptions, if it was learned from traces.
     """
 
     first_seed: int

@@ -71,4 +71,8 @@ def test_p9_is_refused_because_a_limit_meant_for_p99_would_pass():
     with pytest.raises(UnknownName, match="p09"):
         depot_run().with_objectives(at_most={"web.p9": 1})
     judged = depot_run().with_objectives(at_most={"web.p09": 1, "web.p5": 1})
-    assert judged.frame("objectives")["verdict"].to_list()[:2] == ["met", "met"]
+    assert judged.objective_table().select("metric", "verdict").rows() == [
+        ("web.p09", "met"),
+        ("web.p5", "met"),
+        ("web.error_rate", "missed"),
+    ]

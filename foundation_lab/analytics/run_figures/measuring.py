@@ -255,7 +255,7 @@ def _add_recording(outcome: Outcome, recording: Recording) -> None:
 
 
 def _kinds(run: Recording | Aggregates) -> tuple[list[_KindOfWork], list[str]]:
-    """Return each kind of work but the requests of clients, and the `outermost_spans` among them.
+    """Return each kind of work except client requests, and the `outermost_spans` among them.
 
     Without clients, the work that plain names mean comes first.
     """

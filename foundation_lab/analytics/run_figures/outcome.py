@@ -99,7 +99,7 @@ class Outcome(msgspec.Struct, omit_defaults=True):
         figures: The user's values, `met`, and the figures of SimPy resources. Those of work are in
             the `streams`.
         samples: Distributions by name, for percentiles over several runs.
-        clients: The requests of each client.
+        clients: Each client's request totals.
         events: The number of events by name.
         windows: If it kept events, each client's request counts over time.
         faults: If it kept events, the start, end and kind of the first faults.
@@ -112,7 +112,7 @@ class Outcome(msgspec.Struct, omit_defaults=True):
         line: The line of the user's code at which it failed.
         is_refusal: Whether the error is an `UnusableModel`.
         measured: The names of the figures that the user's function or `measure` returned.
-        kinds: Each kind of work but the requests of clients. Its figures are named like those of a
+        kinds: Each kind of work except client requests. Its figures are named like those of a
             client, as in ``sessions.success``.
         defects: The bugs and violated rules that were found at its end.
         is_too_short: Whether its latencies had no time to settle.

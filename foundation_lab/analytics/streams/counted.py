@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
 
 def requests_of(aggregates: Aggregates) -> tuple[Client, tuple[Client, ...]]:
-    """Return the requests of all clients together and of each, without using a data frame."""
+    """Return the request totals, overall and per client, without using a dataframe."""
     horizon, of_clients = horizon_of(aggregates), from_aggregates.counted_requests(aggregates)
     if not of_clients:
         return idle(TOTAL, horizon[1] - horizon[0]), ()

@@ -92,7 +92,7 @@ def test_a_limit_is_a_line_in_its_panel_unless_it_would_flatten_the_data():
 
     found = limits(at_most={"web.p95": 1.5}, at_least={"web.success": 0.75})
     assert found == [[], [(0, 20, 25)], [(0, 20, 1.5)], []]
-    assert limits(at_most={"web.p95": 1.6})[2] == []
+    assert limits(at_most={"web.p95": 1.6}) == [[], [(0, 20, 5)], [], []]  # on lost work
     latency = rows(lab.overview(kiosk_run(at_most={"web.p95": 1.6})))["web"][2]
     assert latency.title.endswith("p95 ≤ 1.6 s")
 
