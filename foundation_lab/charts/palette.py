@@ -1,44 +1,65 @@
-"""Colours of outcomes, states and series, the same in all charts and reports.
+"""The colours of all charts and pages. Style sheets get them as variables, such as ``--blue``.
 
-The colours are those of Okabe and Ito, "Color Universal Design" (2008), which remain distinct with
-any kind of colour vision. Charts never rely on colour alone.
+Red means harm, and a run's names take five other colours, which have a contrast of at least 3:1
+and stay apart with any kind of colour vision. Teal can look grey, so lines also have labels.
 """
 
 from __future__ import annotations
 
-from foundation_lab.recording.schema import Facts
+from typing import TYPE_CHECKING
 
-BLACK = "#1f2933"
-GREY = "#8a8f98"
-GREEN = "#009e73"
-BLUE = "#0072b2"
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+    from foundation_lab.recording.schema import Facts
+
+WHITE = "#ffffff"
+BLACK = "#17212b"
+SOFT = "#566371"
+"""The colour of subtitles and messages."""
+FILL = "#f4f5f6"
+"""The background of a control or a strip."""
+GRID = "#e3e7ec"
+AXIS = "#aab3bd"
+GREY = "#87919c"
+"""The colour of names that have none of their own, and of "before"."""
+RED = "#c0281c"
+GOOD = "#0a7563"
+"""The colour of an improvement, in text."""
+BLUE = "#1a6fd4"
+ORANGE = "#c98500"
+GREEN = "#0f9b86"
+PURPLE = "#3d2b7d"
+PINK = "#c76bb0"
 SKY = "#56b4e9"
 PALE = "#b0d8f2"
-ORANGE = "#e69f00"
-RED = "#d55e00"
-PINK = "#cc79a7"
-YELLOW = "#c9b400"
-PURPLE = "#5e4fa2"
-WHITE = "#ffffff"
-SOFT = "#52606d"
-"""The colour of subtitles and messages."""
-GRID = "#ebf0f8"
-"""The colour of grid lines, as in plotly's white theme."""
 CREAM = "#fdf3d8"
 """The background of a remark within a chart."""
 
-IN_DARK_THEME = {
-    BLACK: "#dbe3ea",
-    WHITE: "#161c22",
-    SOFT: "#9aa7b4",
-    GRID: "#36424e",
-    CREAM: "#4a4020",
-    BLUE: "#3d8bf2",
-    SKY: "#7fd0f5",
-    RED: "#f06a35",
-    PURPLE: "#a99bf0",
+_TOKENS = {
+    WHITE: ("paper", "#12171d"),
+    BLACK: ("ink", "#e6ebf0"),
+    SOFT: ("soft", "#9daab7"),
+    FILL: ("fill", "#1b222a"),
+    GRID: ("rule", "#29323c"),
+    AXIS: ("axis", "#55616e"),
+    GREY: ("other", "#77838f"),
+    RED: ("bad", "#ff6a4d"),
+    GOOD: ("good", "#3fd0b4"),
+    BLUE: ("blue", "#4c9aff"),
+    ORANGE: ("amber", "#f5c24a"),
+    GREEN: ("teal", "#2fc4a8"),
+    PURPLE: ("indigo", "#d5ccff"),
+    PINK: ("pink", "#b85c9a"),
+    SKY: ("sky", "#7fd0f5"),
+    CREAM: ("cream", "#4a4020"),
 }
-"""The replacements in a dark theme. The other colours have enough contrast in both themes."""
+"""The name of each colour in style sheets, and its replacement in a dark theme."""
+
+IN_DARK_THEME = {light: dark for light, (_, dark) in _TOKENS.items()}
+
+_OF_NAMES = (BLUE, ORANGE, GREEN, PURPLE, PINK)
+COLOURED_NAMES = len(_OF_NAMES)
 
 OUTCOME_COLOURS = {
     "ok": GREEN,
@@ -62,15 +83,43 @@ UNUSUAL_COLOUR = ORANGE
 """The colour of a period that an analysis found, which may lie on the band of a fault."""
 ALERT_COLOUR = RED
 RESOLVED_COLOUR = GREEN
-SERIES_COLOURS = (BLUE, ORANGE, GREEN, RED, PINK, SKY, PURPLE, YELLOW, BLACK, GREY)
+SERIES_COLOURS = (BLUE, ORANGE, GREEN, RED, PINK, SKY, PURPLE, GOOD, BLACK, GREY)
 """The colours of other series, in order."""
+
+
+def colours_of(names: Iterable[str]) -> dict[str, str]:
+    """Return a colour for each of the first few names. None is used twice, so the rest are grey.
+
+    >>> colours_of(["web", "db", "web"]) == {"web": BLUE, "db": ORANGE}
+    True
+    """
+    return dict(zip(dict.fromkeys(names), _OF_NAMES, strict=False))
+
+
+def in_either_theme(colour: str) -> str:
+    """Return a colour as CSS that follows the theme."""
+    return f"light-dark({colour},{IN_DARK_THEME.get(colour, colour)})"
+
+
+def variable(colour: str) -> str:
+    """Return a colour as CSS that follows the theme, for a page that has the `variables`.
+
+    >>> variable(RED)
+    'var(--bad)'
+    """
+    return f"var(--{_TOKENS[colour][0]})" if colour in _TOKENS else colour
+
+
+def variables() -> str:
+    """Return the CSS declarations of all colours."""
+    return "".join(f"--{name}:{in_either_theme(light)};" for light, (name, _) in _TOKENS.items())
 
 
 def translucent(colour: str, opacity: float) -> str:
     """Return a colour as CSS text with an opacity.
 
     >>> translucent(BLUE, 0.5)
-    'rgba(0,114,178,0.5)'
+    'rgba(26,111,212,0.5)'
     """
     red, green, blue = bytes.fromhex(colour.removeprefix("#"))
     return f"rgba({red},{green},{blue},{opacity:g})"

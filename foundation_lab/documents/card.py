@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 
-from foundation_lab.documents.blocks import Block, Paragraph, Role
+from foundation_lab.documents.blocks import Block, Context, KeyFigure, KeyFigures, Paragraph, Role
 from foundation_lab.documents.table import Table
 
 
@@ -14,14 +14,16 @@ class Card:
     """A result formatted for display.
 
     Attributes:
-        headline: One sentence that summarises the most important row.
+        headline: The verdict, which states a counted fact with its number.
         table: The result itself.
-        footer: Clauses that describe the scope, such as the seed and the period. Shown on one line.
+        footer: Clauses on the method, such as that latency excludes failures.
         cautions: Caveats, as clauses that explain why this particular result may be misleading.
-        details: Clauses shown between the headline and the table, for findings not in the table.
-        findings: Clauses shown below the table, for facts that have no column.
+        details: Clauses that continue the headline.
+        findings: Clauses shown before the table, for facts that have no column.
         advisories: Advice that is displayed, also in reports, but is not among a result's
             `cautions`; see `recording.advisories`.
+        context: What was run.
+        figures: The numbers behind the headline, of which the first four are shown.
     """
 
     headline: str
@@ -31,15 +33,26 @@ class Card:
     details: Sequence[str] = ()
     findings: Sequence[str] = ()
     advisories: Sequence[str] = ()
+    context: Context | None = None
+    figures: Sequence[KeyFigure] = ()
 
-    def blocks(self) -> list[Block]:
-        """Return the parts in the order in which every format shows them."""
+    def blocks(self, *charts: Block) -> list[Block]:
+        """Return the parts, and any charts, in the order in which every format shows them."""
         return [
+            *self.opening(),
+            *charts,
+            *(Paragraph([each]) for each in self.findings),
+            self.table,
+            *(Paragraph([each], Role.ADVISORY) for each in dict.fromkeys(self.advisories)),
+            Paragraph(self.footer, Role.METHOD),
+        ]
+
+    def opening(self) -> list[Block]:
+        """Return the parts that precede the chart."""
+        return [
+            *filter(None, [self.context]),
             Paragraph([self.headline], Role.HEADLINE),
             Paragraph(self.details),
-            self.table,
-            *(Paragraph([each]) for each in self.findings),
             *(Paragraph([each], Role.CAUTION) for each in self.cautions),
-            *(Paragraph([each], Role.ADVISORY) for each in dict.fromkeys(self.advisories)),
-            Paragraph(self.footer, Role.FOOTER),
+            KeyFigures(self.figures),
         ]

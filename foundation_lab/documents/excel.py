@@ -14,8 +14,19 @@ from typing import TYPE_CHECKING, Any, Final
 
 from foundation_lab.documents import sheets, text as plain_text
 from foundation_lab.documents.author_markdown import html_of
-from foundation_lab.documents.blocks import Listing, Paragraph, Prose, Section, without_figures
+from foundation_lab.documents.blocks import (
+    METHOD_TITLE,
+    Context,
+    KeyFigures,
+    Listing,
+    Paragraph,
+    Prose,
+    Role,
+    Section,
+    without_figures,
+)
 from foundation_lab.documents.foreign_html import visible_text
+from foundation_lab.documents.order import in_reading_order
 from foundation_lab.documents.sheets import cut_to
 from foundation_lab.documents.table import Table
 from foundation_lab.errors import MissingExtra, warn, warn_without_failing
@@ -92,7 +103,7 @@ def render(
     options = {"nan_inf_to_errors": True, "in_memory": True, "remove_timezone": True}
     texts: dict[str, list[str]] = {}
     tables: list[tuple[str, Table]] = []
-    for heading, item in _contents(blocks, title):
+    for heading, item in _contents(in_reading_order(blocks), title):
         if isinstance(item, Table):
             tables.append((item.name or heading, item))
         elif item:
@@ -117,7 +128,11 @@ def _contents(blocks: Sequence[Block], heading: str) -> Iterator[tuple[str, str 
             case Section():
                 yield from _contents(block.blocks, block.title or heading)
             case Table(has_sheet=True) if len(block):
-                yield heading, block
+                yield block.title or heading, block
+            case Context() | KeyFigures():
+                yield heading, plain(block.text)
+            case Paragraph(role=Role.METHOD):
+                yield METHOD_TITLE, plain(block.text)
             case Paragraph():
                 yield heading, plain(plain_text.labelled(block))
             case Listing(text):

@@ -1,19 +1,20 @@
 """Documents as HTML, for a notebook cell or for the body of a page.
 
-A cell cannot rely on a style sheet, so its styles are inline. It sets no colours apart from the bar
-beside a verdict, and thus follows the notebook's theme. A page uses the classes in ``page.css``,
-which keeps long tables small.
+`html_text` has the look of each element in both, and `html_tables` the tables.
 """
 
 # ruff: noqa: PLC0415  (only figures and an author's text need these, and they are slow to load)
 from __future__ import annotations
 
-import html
 import re
+from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
 from foundation_lab.documents.blocks import (
+    METHOD_TITLE,
+    Context,
     Figure,
+    KeyFigures,
     Listing,
     Markup,
     Paragraph,
@@ -21,77 +22,65 @@ from foundation_lab.documents.blocks import (
     Role,
     Section,
 )
-from foundation_lab.documents.cells import Phrase, Strong
+from foundation_lab.documents.html_tables import table_of
+from foundation_lab.documents.html_text import Style, escaped
+from foundation_lab.documents.order import in_reading_order
 from foundation_lab.documents.table import Table
 from foundation_lab.output.pages import FOLDED
-from foundation_lab.prose import CODE, sentences
-from foundation_lab.units.formatting import printable
+from foundation_lab.prose import sentences
+from foundation_lab.telemetry.masking import shown_text
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from foundation_lab.documents.blocks import Block
-    from foundation_lab.documents.layout import TextTable
+    from foundation_lab.documents.blocks import Block, KeyFigure
 
 _LABELS: Final = {Role.CAUTION: "⚠ ", Role.ADVISORY: "Note: "}
-_CLASSES: Final = {Role.HEADLINE: "headline", Role.CAUTION: "caution", Role.FOOTER: "soft"}
-
-_SOFT: Final = "opacity:0.75;font-size:90%"
-_CELL: Final = "padding:.5em;text-align:"  # Jupyter's padding; front ends such as marimo add none
-_BAR: Final = "padding:2px 10px;margin:8px 0;border-left:4px solid "
-_STYLES: Final = {
-    "text": "max-width:60em",
-    "caution": "max-width:60em",
-    "headline": "max-width:60em;font-weight:600",
-    "soft": _SOFT,
-    "title": "font-weight:600",
-    "fold": f"{_SOFT};cursor:pointer;margin-top:6px",
-    "section": "margin:1em 0",
-    "good": f"{_BAR}#009e73",
-    "bad": f"{_BAR}#d55e00",
-    "neutral": f"{_BAR}#7b8794",
-    "scroll": "overflow-x:auto",
-    "grid": "margin:8px 0 4px;table-layout:auto",
-    "words": f"{_CELL}left",
-    "group": f"{_CELL}left;min-width:7em",
-    "above-number": f"{_CELL}right",
-    "number": f"{_CELL}right;white-space:nowrap",
+_CLASSES: Final = {
+    Role.HEADLINE: "headline",
+    Role.CAUTION: "caution",
+    Role.FOOTER: "soft",
+    Role.METHOD: "soft",
 }
-"""The inline style for each class."""
 
-_BEFORE_UNIT: Final = re.compile(r"(?<=\d) (?=%|(m?s|min|h|d)\b)")
-_BEFORE_LIMIT: Final = re.compile(r"(?<= )(?=[✓✗] [≤≥])")
+_NUMBER: Final = re.compile(r"(\d(?:[\d.,–]*\d)?)")
 
 
 def for_notebook(blocks: Sequence[Block]) -> str:
     """Return the output of a cell, with MathJax disabled so that dollar signs stay literal."""
-    content = _Writer(is_page=False).blocks(blocks, depth=0)
+    content = _Writer(is_page=False).blocks(in_reading_order(blocks), depth=0)
     return f'<div class="tex2jax_ignore mathjax_ignore">{content}</div>'
 
 
-def for_page(blocks: Sequence[Block]) -> Markup:
-    """Return the body of a page, and the scripts that its figures need."""
+def for_page(blocks: Sequence[Block], title: str | None = None) -> Markup:
+    """Return the body of a page, or without a title a part of one, and the scripts it needs."""
     writer = _Writer(is_page=True)
-    return Markup(writer.blocks(blocks, depth=0), tuple(writer.scripts))
-
-
-def escaped(text: str) -> str:
-    """Escape arbitrary text."""
-    return html.escape(printable(text))
-
-
-def inline(sentence: str) -> str:
-    """Escape a sentence, and show its names in backticks as code."""
-    return CODE.sub(r"<code>\1</code>", escaped(sentence))
+    if title is None:
+        return Markup(writer.blocks(blocks, depth=0), tuple(writer.scripts))
+    blocks, context = in_reading_order(blocks), Context("")
+    if blocks and isinstance(blocks[0], Context):
+        context, blocks = blocks[0], blocks[1:]
+    content = writer.header(title, context) + writer.blocks(blocks, depth=0)
+    return Markup(content, tuple(writer.scripts))
 
 
 class _Writer:
     """Renders blocks, and notes which scripts they need."""
 
     def __init__(self, *, is_page: bool) -> None:
-        self._is_page = is_page
+        self._style = Style(is_page)
+        self._is_page, self._look = is_page, self._style.look
+        self._line = "p" if is_page else "div"
         self._title = ""  # of the latest section, which a chart need not repeat
+        self._has_verdict = False
         self.scripts: dict[str, None] = {}
+
+    def header(self, title: str, context: Context) -> str:
+        """Return the title and the context. They share a line if the title is the model's name."""
+        look = ' class="brief"' if title == context.subject else ""
+        if context.subject in title:
+            context = replace(context, subject="")
+        return f"<header{look}><h1>{escaped(title)}</h1>{self._context(context)}</header>\n"
 
     def blocks(self, blocks: Sequence[Block], depth: int) -> str:
         return "".join(self._block(block, depth) for block in blocks)
@@ -100,13 +89,17 @@ class _Writer:
         match block:
             case Section():
                 return self._section(block, depth)
+            case Context():
+                return self._context(block)
+            case Paragraph(role=Role.METHOD) if not depth:
+                return self._method(block)
             case Paragraph():
                 return self._paragraph(block.text, block.role)
-            case Table() if block.displayed_rows:
-                notes = self._paragraph(sentences(block.footnotes), Role.FOOTER)
-                return self._grid(block.layout()) + notes
+            case KeyFigures():
+                figures = "".join(map(self._key_figure, block.shown))
+                return figures and f"<div{self._look('figures')}>{figures}</div>"
             case Table():
-                return ""
+                return self._table(block, depth) if block.displayed_rows else ""
             case Listing(text):
                 lines = "\n".join(map(escaped, text.split("\n")))
                 return lines and f"<pre>{lines}</pre>"
@@ -117,38 +110,82 @@ class _Writer:
             case Figure():
                 return self._figure(block)
 
-    def _look(self, name: str) -> str:
-        """Return the attribute that gives an element the look of a class."""
-        if not self._is_page:
-            return f' style="{_STYLES[name]}"'
-        return "" if name in {"text", "words"} else f' class="{name}"'
+    def _element(self, look: str, content: str) -> str:
+        return content and f"<{self._line}{self._look(look)}>{content}</{self._line}>"
+
+    def _context(self, context: Context) -> str:
+        self._style.names = context.names
+        return self._element("context", self._style.sentence(context.text))
 
     def _paragraph(self, text: str, role: Role) -> str:
-        tag = "p" if self._is_page else "div"
-        look = self._look(_CLASSES.get(role, "text"))
-        return text and f"<{tag}{look}>{_LABELS.get(role, '')}{inline(text)}</{tag}>"
+        if not text:
+            return ""
+        look = _CLASSES.get(role, "text")
+        if role is Role.HEADLINE and not self._has_verdict:
+            look, self._has_verdict = "headline verdict" if self._is_page else "verdict", True
+        return self._element(look, _LABELS.get(role, "") + self._style.sentence(text))
+
+    def _method(self, method: Paragraph) -> str:
+        note = [Paragraph(method.clauses, Role.FOOTER)]
+        is_folded = not self._is_page
+        return self._section(Section(METHOD_TITLE, note, anchor="reading", is_folded=is_folded), 0)
+
+    def _key_figure(self, figure: KeyFigure) -> str:
+        style = self._style
+        parts = [escaped(part) for part in _NUMBER.split(shown_text(figure.value))]
+        if parts[1:]:  # the words around a number are smaller
+            parts[::2] = (
+                each and f"<span{style.look('unit')}>{each}</span>" for each in parts[::2]
+            )
+        tone = style.look(figure.tone) if figure.tone else ""
+        mark = figure.mark and f"<b{tone}>{escaped(figure.mark)}</b> "
+        reference = style.label(shown_text(figure.reference))
+        lines = (
+            f"<{self._line}>{style.label(shown_text(figure.label))}</{self._line}>",
+            self._element("value", "".join(parts)),
+            f"<{self._line}>{mark}<span{style.look('reference')}>{reference}</span></{self._line}>",
+        )
+        look = style.look(f"figure {figure.tone}" if figure.tone else "figure")
+        return f"<div{look}>{''.join(lines)}</div>"
+
+    def _table(self, table: Table, depth: int) -> str:
+        heading = self._paragraph(table.heading, Role.FOOTER)
+        if table.title:
+            heading = self._heading(
+                table.title, table.subtitle, is_main=depth <= 1 and not self._title
+            )
+        notes = self._paragraph(sentences(table.footnotes), Role.FOOTER)
+        return heading + table_of(table.layout(), self._style) + notes
+
+    def _heading(self, title: str, subtitle: str = "", *, is_main: bool) -> str:
+        tag = "div"
+        if self._is_page:
+            tag = "h2" if is_main else "h3"
+        small = subtitle and f" <small{self._look('subtitle')}>{escaped(subtitle)}</small>"
+        return title and f"<{tag}{self._look('title')}>{escaped(title)}{small}</{tag}>"
 
     def _section(self, section: Section, depth: int) -> str:
-        """Return a section, or nothing if it has no content. A page frames the outermost ones."""
-        is_framed = self._is_page and not depth
-        self._title = section.title
-        # What an outermost folded section hides is framed in its place.
-        content = self.blocks(section.blocks, 0 if is_framed and section.is_folded else depth + 1)
+        """Return a section, or nothing if it has no content."""
+        is_outermost = self._is_page and not depth
+        self._title, names = section.title, self._style.names
+        # The sections within an outermost folded one are outermost in its place.
+        inner = 0 if is_outermost and section.is_folded else depth + 1
+        content = self.blocks(section.blocks, inner)
+        self._style.names = names  # an author's section may be about another run
         if not content:
             return ""
         anchor = f' id="{escaped(section.anchor)}"' if section.anchor and self._is_page else ""
-        if section.is_folded and is_framed:
+        if section.is_folded and is_outermost:
             summary = f"<summary{anchor}>{escaped(section.title)}</summary>"
             return f"{FOLDED}{summary}{_links_to(section.blocks, content)}{content}</details>\n"
         if section.is_folded:
-            summary = f"<summary{self._look('fold')}>{inline(section.title)}</summary>"
+            title = self._style.sentence(section.title)
+            summary = f"<summary{self._look('fold')}>{title}</summary>"
             return f"<details{anchor}>{summary}{content}</details>"
-        tag, heading = "div", "div"
-        if self._is_page:
-            tag, heading = ("section", "h2") if is_framed else ("div", "h3")
-        title = f"<{heading}{self._look('title')}>{escaped(section.title)}</{heading}>"
-        look = self._look(section.tone or "section")
-        return f"<{tag}{anchor}{look}>{title if section.title else ''}{content}</{tag}>\n"
+        tag = "section" if is_outermost else "div"
+        look = self._look((self._is_page and section.tone) or "section")
+        heading = self._heading(section.title, is_main=is_outermost)
+        return f"<{tag}{anchor}{look}>{heading}{content}</{tag}>\n"
 
     def _figure(self, figure: Figure) -> str:
         from foundation_lab.charts.page.graphic import graphic_of
@@ -162,33 +199,6 @@ class _Writer:
         graphic = graphic_of(drawn, has_title=drawn.title != self._title)
         self.scripts |= dict.fromkeys(graphic.scripts)
         return graphic.fragment() if self._is_page else graphic.output()
-
-    def _grid(self, grid: TextTable) -> str:
-        looks = ["number" if heading in grid.numeric else "words" for heading in grid.headings]
-        if grid.is_grouped:
-            looks[0] = "group"
-        # Unlike a number, its heading may wrap on a narrow screen.
-        of_headings = ["above-number" if look == "number" else look for look in looks]
-        head = self._row("th", grid.headings, of_headings)
-        body = "".join(self._row("td", row, looks) for row in grid.rows)
-        region = ' tabindex="0"' if self._is_page else ""  # so that the keyboard can scroll it
-        return (
-            f"<div{self._look('scroll')}{region}><table{self._look('grid')}>"
-            f"<thead>{head}</thead><tbody>{body}</tbody></table></div>"
-        )
-
-    def _row(self, tag: str, texts: Sequence[str], looks: Sequence[str]) -> str:
-        cells = []
-        for text, look in zip(texts, looks, strict=True):
-            content = escaped(text)
-            if look == "number":
-                content = _BEFORE_LIMIT.sub("<br>", content)
-            if isinstance(text, Phrase):
-                content = _BEFORE_UNIT.sub("&nbsp;", content)
-            if isinstance(text, Strong):
-                content = f"<b>{content}</b>"
-            cells.append(f"<{tag}{self._look(look)}>{content}</{tag}>")
-        return f"<tr>{''.join(cells)}</tr>"
 
 
 def _links_to(blocks: Sequence[Block], content: str) -> str:

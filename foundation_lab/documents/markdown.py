@@ -13,6 +13,9 @@ from typing import TYPE_CHECKING, Final
 
 from foundation_lab.documents.author_markdown import embeddable
 from foundation_lab.documents.blocks import (
+    METHOD_TITLE,
+    Context,
+    KeyFigures,
     Listing,
     Paragraph,
     Prose,
@@ -20,7 +23,8 @@ from foundation_lab.documents.blocks import (
     Section,
     without_figures,
 )
-from foundation_lab.documents.cells import Code, Strong
+from foundation_lab.documents.cells import Code, is_strong
+from foundation_lab.documents.order import in_reading_order
 from foundation_lab.documents.table import Table
 from foundation_lab.documents.text import labelled
 from foundation_lab.prose import CODE, sentences
@@ -43,19 +47,19 @@ _BLOCK_START: Final = re.compile(r"^(\d+(?=[.)](?: |$))|(?=[-+>]))")
 
 def render(title: str, content: Sequence[Block]) -> str:
     """Return a document. It has the fallback of each figure, and its folded sections are open."""
-    return blocks(heading(title, 1), _blocks(content, level=2))
+    return blocks(heading(title, 1), _blocks(in_reading_order(content), level=2))
 
 
 def without_title(content: Sequence[Block]) -> str:
     """Return blocks for a larger document, such as the summary of a CI job."""
-    return _blocks(content, level=4)
+    return _blocks(in_reading_order(content), level=4)
 
 
 def _blocks(content: Sequence[Block], level: int) -> str:
     return blocks(*(_block(block, level) for block in without_figures(content)))
 
 
-def _block(block: Block, level: int) -> str:  # noqa: PLR0911  (one for each block)
+def _block(block: Block, level: int) -> str:  # noqa: C901, PLR0911  (one for each block)
     match block:
         case Section() if content := _blocks(block.blocks, level + bool(block.title)):
             return blocks(heading(block.title, level), content)
@@ -65,10 +69,15 @@ def _block(block: Block, level: int) -> str:  # noqa: PLR0911  (one for each blo
             return _bold(inline(block.text))
         case Paragraph(role=Role.CAUTION):
             return block.text and f"⚠ {inline(block.text)}"
+        case Paragraph(role=Role.METHOD) if block.text:
+            return blocks(heading(METHOD_TITLE, level), paragraphs(block.text))
+        case Context() | KeyFigures():
+            return paragraphs(block.text)
         case Paragraph():
             return paragraphs(labelled(block))
         case Table() if block.displayed_rows:
-            return blocks(table(block.layout()), paragraphs(sentences(block.footnotes)))
+            title = heading(block.heading, level) if block.title else paragraphs(block.heading)
+            return blocks(title, table(block.layout()), paragraphs(sentences(block.footnotes)))
         case Listing(text):
             return code_block(text)
         case Prose(source):
@@ -132,7 +141,7 @@ def table_cell(text: str) -> str:
     """Escape arbitrary text for a table."""
     content = code(text) if isinstance(text, Code) else escaped(text)
     content = content.replace("|", r"\|")  # also within code
-    return _bold(content) if isinstance(text, Strong) else content
+    return _bold(content) if is_strong(text) else content
 
 
 def blocks(*parts: str) -> str:

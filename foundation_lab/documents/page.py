@@ -19,9 +19,8 @@ if TYPE_CHECKING:
 
 def render(title: str, blocks: Sequence[Block], generator: str) -> str:
     """Return a document as a page, which names the `generator` that wrote it."""
-    content = html.for_page(blocks)
-    body = f"<main><h1>{html.escaped(title)}</h1>{content.html}</main>"
-    return page(title, body, generator, content.scripts)
+    content = html.for_page(blocks, title)
+    return page(title, f"<main>{content.html}</main>", generator, content.scripts)
 
 
 def page(title: str, body: str, generator: str, scripts: tuple[str, ...] = ()) -> str:

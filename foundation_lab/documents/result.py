@@ -68,7 +68,9 @@ class Result:
     @property
     def footer(self) -> str:
         """A one-line description of the data that was analysed."""
-        return sentences(self._card.footer)
+        context = self._card.context
+        facts = ", ".join(filter(None, context.facts)) if context else ""
+        return sentences([facts, *self._card.footer])
 
     def to_pandas(self) -> pd.DataFrame:
         """Return `frame` as a pandas dataframe, in the same units."""

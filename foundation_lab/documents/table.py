@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias
 from foundation_lab.documents.cells import text_of
 from foundation_lab.documents.layout import TextTable
 from foundation_lab.documents.matrix import Matrix
+from foundation_lab.prose import sentence
 from foundation_lab.units.formatting import truncated
 from foundation_lab.units.values import NUMBER, SLOPE, TEXT, Formatter, is_number
 
@@ -65,6 +66,8 @@ class Table:
         columns: The columns.
         write: Formats the values on the clock of their run. Rows of different runs have one each.
         name: The name of its sheet in a workbook. Defaults to the title of its section.
+        title: The heading that is displayed above it, if any.
+        subtitle: A few words beside the title on how to read it, such as ``without → with``.
         notes: Clauses that explain its columns or marks, which are displayed below it.
         excerpt: The numbers of the rows to display, if not all. A workbook always has all.
         selection: How the excerpt was chosen, such as ``the slowest``, unless it is the first rows.
@@ -84,6 +87,8 @@ class Table:
     write: Formatter | Sequence[Formatter] = field(default_factory=Formatter)
     _: KW_ONLY
     name: str = ""
+    title: str = ""
+    subtitle: str = ""
     notes: Sequence[str] = ()
     excerpt: Sequence[int] | None = None
     selection: str = ""
@@ -154,6 +159,13 @@ class Table:
         if not self.is_displayed:
             return ()
         return range(len(self)) if self.excerpt is None else self.excerpt
+
+    @property
+    def heading(self) -> str:
+        """The title and the subtitle as plain text."""
+        if self.title and self.subtitle:
+            return f"{self.title} ({self.subtitle})"
+        return self.title or sentence(self.subtitle)
 
     @property
     def footnotes(self) -> list[str]:

@@ -123,11 +123,15 @@ class Formatter:
 
     def change(self, before: float | None, after: float | None, unit: str) -> str:
         """Return ``before → after``, or a single value if both are formatted identically."""
+        return " → ".join(self.before_and_after(before, after, unit))
+
+    def before_and_after(self, before: float | None, after: float | None, unit: str) -> list[str]:
+        """Return the one or two values of a `change`."""
         texts = [self.value(before, unit), self.value(after, unit)]
         is_open = isinstance(before, OpenFigure) or isinstance(after, OpenFigure)
         if unit == PER_SECOND and is_number(before) and is_number(after) and not is_open:
             texts = [self.rate(each, like=max(before, after)) for each in (before, after)]
-        return " → ".join(dict.fromkeys(texts))
+        return list(dict.fromkeys(texts))
 
     def bounds(self, low: float | None, high: float | None, unit: str) -> str:
         """Return the range of a figure that work of unknown outcome could still change.

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any, Final
 import msgspec
 
 from foundation_lab.charts.page.layout import layout_of
+from foundation_lab.charts.palette import variables
 from foundation_lab.charts.svg.elements import PICTURE_WIDTH, safe, theme_rules
 
 if TYPE_CHECKING:
@@ -135,7 +136,8 @@ def script_of(further: tuple[str, ...]) -> str:
 def style_of(scripts: tuple[str, ...]) -> str:
     """Return the style sheet of all graphics, followed by those that belong to some scripts."""
     names = (name.removesuffix(".js") + ".css" for name in ("view.js", *scripts))
-    return "".join(asset(name) for name in names if (_ASSETS / name).is_file()) + theme_rules()
+    sheets = "".join(asset(name) for name in names if (_ASSETS / name).is_file())
+    return f".fl,.fl-page{{{variables()}}}{sheets}{theme_rules()}"
 
 
 def _json(data: object) -> str:

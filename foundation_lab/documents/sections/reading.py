@@ -53,7 +53,8 @@ def sections_of(given: object) -> list[Section]:
     for item in items:
         if isinstance(item, _Heading):
             blocks: list[Block] = []
-            sections.append(Section(item.title, blocks, anchor=f"own-{len(sections) + 1}"))
+            anchor = f"own-{len(sections) + 1}"
+            sections.append(Section(item.title, blocks, anchor=anchor, is_authors=True))
         elif isinstance(item, Prose):
             blocks.append(replace(item, references={**references, **item.references}))
         else:

@@ -8,7 +8,7 @@ from typer.testing import CliRunner
 
 from foundation_lab import Backend, Pause, Simulation, SlowDown, Workload, inject, lab, timestamps
 from foundation_lab.cli import app
-from foundation_lab.documents import html
+from foundation_lab.documents.html_text import Style
 from foundation_lab.errors import EstimatedSuccess
 from foundation_lab.recording.followed_work import Estimate
 from foundation_lab.recording.work.estimates import NEEDS_FUNCTION, caution_on
@@ -45,8 +45,8 @@ def test_cell_and_report_of_a_held_simulation_have_the_caution(tmp_path):
     caution = caution_on([Estimate("requests", "exports", 2, 2, NEEDS_FUNCTION)])
     assert summarise(sim.recording).run.estimate == caution
     report = lab.report(sim.recording, tmp_path / "report.html").read_text(encoding="utf-8")
-    for page in (sim.recording._repr_html_(), report):
-        assert html.inline(NEEDS_FUNCTION) in page
+    for page, is_page in ((sim.recording._repr_html_(), False), (report, True)):
+        assert Style(is_page).sentence(NEEDS_FUNCTION) in page
 
 
 def test_run_without_suspect_work_is_no_estimate(recwarn):
