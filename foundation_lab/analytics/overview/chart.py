@@ -38,7 +38,32 @@ _TAIL: Final = "p99"
 
 
 def chart_of(runs: Runs, title: str) -> Chart:
-    """Return the grid, with one time axis in the unit or on the clock of the runs."""
+    """Return the whole timeline, in the unit or on the clock of the runs."""
+    return _chart(runs, title, KINDS)
+
+
+def overlays(runs: Runs, charted: Sequence[tuple[str, str]]) -> Chart:
+    """Return a chart of all runs for each pair of a stream and a metric."""
+    streams = {stream for stream, _ in charted}
+    every = [
+        run._replace(tracks=[track for track in run.tracks if track.name in streams])
+        for run in runs.every
+    ]
+    return _chart(runs._replace(every=every), "Changes", [STREAM])
+
+
+def resources_chart(runs: Runs) -> Chart | None:
+    """Return only the rows of the resources and other components, if there are any."""
+    kinds = [kind for kind in KINDS if kind != STREAM and runs.by_name(kind)]
+    return _chart(runs, "Resources", kinds) if kinds else None
+
+
+def method_of(runs: Runs) -> list[str]:
+    """Return the clauses on how to read the timeline."""
+    return list(_notes(runs, has_heat_maps=bool(_kinds_in_heat_maps(runs))))
+
+
+def _chart(runs: Runs, title: str, kinds: Iterable[str]) -> Chart:
     lanes = [
         Lane(plain(name), [Span(*span, plain(name), palette.FAULT_COLOUR) for span in spans])
         for name, spans in runs.lanes
@@ -46,7 +71,7 @@ def chart_of(runs: Runs, title: str) -> Chart:
     faults = [span for lane in lanes for span in lane.spans]
     in_heat_maps = _kinds_in_heat_maps(runs)
     rows: list[Row | Lane] = [] if STREAM in in_heat_maps else [*lanes]
-    for kind in KINDS:
+    for kind in kinds:
         if kind in in_heat_maps:
             rows.append(_heat_maps(runs, kind, lanes))
             continue
@@ -55,8 +80,7 @@ def chart_of(runs: Runs, title: str) -> Chart:
             rows.append(Row(name if kind == STREAM else f"{name} ({noun_of(kind)})", panels))
     write, backdrop = runs.write, runs.every[0].scope.backdrop
     time = Timeline(write.clock, runs.period, backdrop, in_model_time=write.in_model_time)
-    notes = list(_notes(runs, has_heat_maps=bool(in_heat_maps)))
-    return grid(title, time, rows, notes=notes)
+    return grid(title, time, rows)
 
 
 def _plots(runs: Runs, kind: str) -> list[Plot]:
