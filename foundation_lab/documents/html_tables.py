@@ -9,105 +9,130 @@ each below its own heading.
 from __future__ import annotations
 
 import re
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
+from foundation_lab.charts.drawing.texts import text_width
 from foundation_lab.documents.cells import Changed, Phrase, is_strong
 from foundation_lab.documents.html_text import BEFORE_UNIT, escaped
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Iterator, Sequence
 
     from foundation_lab.documents.html_text import Style
     from foundation_lab.documents.layout import TextTable
 
-# Widths in characters, of a phone at 12 px and of A4 at 9 px in the widest of the usual fonts
-_PHONE: Final = 46
-_PAPER: Final = 118
-_GAP: Final = 1
+# Widths in multiples of the size of type, which is 12 px on a phone and 9 px on paper
+_PHONE: Final = 358 / 12
+_PAPER: Final = 700 / 9
+_GAP: Final = 0.7
+_GAP_WHEN_STACKED: Final = 0.34
+_WRAPPED: Final = 11
+"""The width to which a text of several words can be wrapped and still be read."""
+
+_BOLD: Final = 1.1
+_HEADING: Final = 0.88
+"""The width of a heading as a share of `text_width`. It is smaller, and has narrow letters."""
+
 _LONGEST_IN_COLUMN: Final = 14
-"""A longer text gets a line of its own on a phone."""
-_WRAPPED: Final = 20
-"""The width to which paper can wrap a text of several words."""
+"""A text with more characters gets a line of its own on a phone."""
 
 _BEFORE_LIMIT: Final = re.compile(r"(?<= )(?=[✓✗] [≤≥])")
 
 
+class _Column(NamedTuple):
+    """How a column is laid out.
+
+    Attributes:
+        look: The class of its cells.
+        is_name: Whether it precedes the numbers, and so names its row.
+        is_line: Whether its cells take a whole line in the layouts for narrow places.
+        whole: Its width if no cell is wrapped.
+        least: Its width if they are.
+    """
+
+    heading: str
+    look: str
+    is_name: bool
+    is_line: bool
+    whole: float
+    least: float
+
+
 def table_of(grid: TextTable, style: Style) -> str:
     """Return a table that scrolls sideways only on a wide screen."""
-    columns = list(zip(*grid.rows, strict=True))
-    looks = ["number" if heading in grid.numeric else "words" for heading in grid.headings]
-    if grid.is_grouped:
-        looks[0] = "group"
-    attributes, labels = style.look("grid"), [""] * len(looks)
+    columns = list(_columns(grid))
+    layouts = _layouts(columns) if style.is_page else []
+    head, starts = "", []
+    for column in columns:
+        look, label = column.look, ""
+        if layouts and column.is_line:
+            look += " line"
+        if layouts and not column.is_name and (column.is_line or "labelled" in layouts):
+            label = f' data-label="{escaped(column.heading)}"'
+        starts.append(f"<td{style.look(look)}{label}>")
+        if look == "number":  # unlike a number, its heading may wrap on a narrow screen
+            look = "above-number"
+        head += f"<th{style.look(look)}>{escaped(column.heading)}</th>"
+    body = "".join(_row(row, starts, columns, style) for row in grid.rows)
+
+    region, table = "", style.look(" ".join(["grid", *layouts]))
     if style.is_page:
-        lines = [
-            look != "number" and (at == 0 or max(map(len, column)) > _LONGEST_IN_COLUMN)
-            for at, (look, column) in enumerate(zip(looks, columns, strict=True))
-        ]
-        layouts = _layouts(grid, columns, lines)
-        attributes = f' class="{" ".join(["grid", *layouts])}" style="--n:{lines.count(False)}"'
-        if layouts:
-            looks = [f"{look} line" if lines[at] else look for at, look in enumerate(looks)]
-            labels = _labels(grid.headings, lines, is_for_all="labelled" in layouts)
-    # Unlike a number, its heading may wrap on a narrow screen.
-    head = "".join(
-        f"<th{style.look('above-number' if look == 'number' else look)}>{escaped(heading)}</th>"
-        for heading, look in zip(grid.headings, looks, strict=True)
-    )
-    starts = [f"<td{style.look(look)}{label}>" for look, label in zip(looks, labels, strict=True)]
-    body = "".join(_row(row, starts, looks, style) for row in grid.rows)
-    region = ' tabindex="0"' if style.is_page else ""  # so that the keyboard can scroll it
+        region = ' tabindex="0"'  # so that the keyboard can scroll it
+    if "stacked" in layouts:
+        table += f' style="--n:{sum(not column.is_line for column in columns)}"'
     return (
-        f"<div{style.look('scroll')}{region}><table{attributes}>"
+        f"<div{style.look('scroll')}{region}><table{table}>"
         f"<thead><tr>{head}</tr></thead><tbody>{body}</tbody></table></div>"
     )
 
 
-def _layouts(grid: TextTable, columns: Sequence[Sequence[str]], lines: Sequence[bool]) -> list[str]:
-    """Return the classes that select the layout on a phone, and ``wide`` if paper needs it too."""
-    whole, beside, printed = 0, 0, 0
-    for heading, column, is_line in zip(grid.headings, columns, lines, strict=True):
-        longest, least = max(map(len, column)), _longest_word([heading])
-        whole += _GAP + max(least, longest)
-        if heading in grid.numeric:
-            least = max(least, *map(_unbroken, column))
+def _columns(grid: TextTable) -> Iterator[_Column]:
+    names = 1 + grid.is_grouped
+    for at, (heading, *cells) in enumerate(zip(grid.headings, *grid.rows, strict=True)):
+        is_number = heading in grid.numeric
+        texts = set(cells)
+        of_heading = _HEADING * max(map(_width, heading.split()), default=0)
+        whole = max(map(_width, texts))
+        if is_number:
+            look, least, names = "number", max(map(_unbroken, texts)), min(names, at)
         else:
-            least = max(least, _longest_word(column), min(longest, _WRAPPED))
-        printed += _GAP + least
-        if not is_line:
-            beside += _GAP + least
-    if whole <= _PHONE:
+            look, least = "words", min(whole, _WRAPPED)
+        if grid.is_grouped and not at:
+            look = "group"
+        is_long = not is_number and max(map(len, texts)) > _LONGEST_IN_COLUMN
+        widths = max(of_heading, whole), max(of_heading, least)
+        yield _Column(heading, look, at < names, at < names or is_long, *widths)
+
+
+def _layouts(columns: Sequence[_Column]) -> list[str]:
+    """Return the class that selects the layout on a phone, and ``wide`` if paper needs it too."""
+    if sum(column.whole + _GAP for column in columns) <= _PHONE:
         return []
-    if printed > _PAPER:
+    if sum(column.least + _GAP for column in columns) > _PAPER:
         return ["labelled", "wide"]
-    return ["stacked" if beside <= _PHONE else "labelled"]
+    beside = [column.least + _GAP_WHEN_STACKED for column in columns if not column.is_line]
+    return ["stacked" if beside and sum(beside) <= _PHONE else "labelled"]
 
 
-def _longest_word(texts: Sequence[str]) -> int:
-    return max((len(word) for text in texts for word in text.split()), default=0)
+def _width(text: str) -> float:
+    return text_width(text, _BOLD if is_strong(text) else 1)
 
 
-def _unbroken(number: str) -> int:
-    """Return the length of the longest part of a numeric cell that must stay on one line."""
+def _unbroken(number: str) -> float:
+    """Return the width of the widest part of a numeric cell that must stay on one line."""
+    parts = _BEFORE_LIMIT.split(number)
     if isinstance(number, Changed):
-        return max(len(number.before) + len(" →"), len(number.after), len(number.mark))
-    return max(map(len, _BEFORE_LIMIT.split(number)))
+        parts = [f"{number.before} →", number.after, *number.mark.split(), *number.remark.split()]
+    size = _BOLD if is_strong(number) else 1
+    return max(text_width(part, size) for part in parts)
 
 
-def _labels(headings: Sequence[str], lines: Sequence[bool], *, is_for_all: bool) -> list[str]:
-    """Return the attribute by which each cell names its column. A row's name needs none."""
-    labels = [f' data-label="{escaped(heading)}"' for heading in headings]
-    names = next((at for at, is_line in enumerate(lines) if not is_line), 1)
-    for at, is_line in enumerate(lines):
-        if at < min(names, 1) or not (is_for_all or (is_line and at >= names)):
-            labels[at] = ""
-    return labels
-
-
-def _row(texts: Sequence[str], starts: Sequence[str], looks: Sequence[str], style: Style) -> str:
+def _row(
+    texts: Sequence[str], starts: Sequence[str], columns: Sequence[_Column], style: Style
+) -> str:
     cells = (
-        f"{start}{_cell(text, style, is_number=look == 'number')}</td>"
-        for text, start, look in zip(texts, starts, looks, strict=True)
+        f"{start}{_cell(text, style, is_number=column.look == 'number')}</td>"
+        for text, start, column in zip(texts, starts, columns, strict=True)
     )
     return f"<tr>{''.join(cells)}</tr>"
 

@@ -24,23 +24,24 @@ CARD = Card(
 def test_layout_as_text():
     assert render(CARD.blocks()).splitlines() == [
         "`web` is slow.",
+        "Caution: 2 runs failed; see `errors`.",
         "",
         "stream   p99",
         "web     12 s",
         "",
-        "Caution: 2 runs failed; see `errors`.",
         "Seed 1. Try more.",
     ]
 
 
 def test_html_has_every_part():
-    for part in ("<code>web</code> is slow", "<b>12 s</b>", "2 runs failed", "Seed 1."):
+    for part in (">web</code> is slow", "<b>12 s</b>", "2 runs failed", "Seed 1."):
         assert part in for_notebook(CARD.blocks())
 
 
 def test_advice_is_dropped_for_reports_even_after_pickling():
     blocks = for_readers(pickle.loads(pickle.dumps(CARD)).blocks())
-    assert render(blocks).splitlines()[-2:] == ["Caution: 2 runs failed.", "Seed 1."]
+    lines = render(blocks).splitlines()
+    assert (lines[1], lines[-1]) == ("Caution: 2 runs failed.", "Seed 1.")
 
 
 def test_names_stay_text():

@@ -47,7 +47,7 @@ def test_print_shows_the_headline_and_cautions_until_the_frame_changes():
     result = described(plain, ABOUT)
     caution = "Caution: 3 are stuck; all of `db`; call `help`."
     assert str(result) == f"`web` slowed down.\n{plain}\n{caution}"
-    assert "<code>web</code> slowed down." in result._repr_html_()
+    assert ">web</code> slowed down." in result._repr_html_()
     assert str(result.sort("time")) == str(plain)
     result[0, "value"] = 7
     assert (about_of(result), plain[0, "value"]) == (None, 1)

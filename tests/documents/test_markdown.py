@@ -45,5 +45,5 @@ def test_a_card_keeps_all_its_parts_in_order():
     card = Card("Head", table, ["foot"], ["risk"], ["more"], ["fact"])
     page = rendered(markdown.render("", card.blocks()))
     texts = [each.text for each in page.select("p, td")]
-    assert texts == ["Head", "More.", "x", "1", "Fact.", "⚠ Risk.", "Foot."]
+    assert texts == ["Head", "More.", "⚠ Risk.", "Fact.", "x", "1", "Foot."]
     assert [each.get("style") for each in page.select("td")] == [None, "text-align:right"]
