@@ -19,6 +19,7 @@ from foundation_lab.analytics.judging.run_verdicts import budget_table
 from foundation_lab.analytics.objectives.error_budget import Split
 from foundation_lab.analytics.objectives.verdicts import Verdict
 from foundation_lab.analytics.run_tables.frames import frame_of_table
+from foundation_lab.documents.blocks import Figure, Section
 from foundation_lab.documents.card import Card
 from foundation_lab.documents.result import Result
 from foundation_lab.experiments.impact.culprits import Culprits
@@ -209,7 +210,12 @@ class Impact(Result):
         return "Fault impact"
 
     def _blocks(self) -> list[Block]:
-        return [*self._card.blocks(), fault_sheet(self.recording, self._rows, "fault impact")]
+        charts = [Figure(self._chart)] if self._effects else []
+        sheet = fault_sheet(self.recording, self._rows, "fault impact")
+        return [*self._card.blocks(*charts), sheet]
+
+    def _report(self) -> list[Section]:
+        return [Section("", self._blocks(), anchor="answer")]
 
     def _chart(self) -> Chart:
         from foundation_lab.experiments.impact.chart import impact_chart  # noqa: PLC0415  (slow to load)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections import Counter
+from dataclasses import replace
 from itertools import pairwise
 from typing import TYPE_CHECKING, Any, Final
 
@@ -14,10 +15,12 @@ from foundation_lab.analytics.explore.wording.phrases import column_label
 from foundation_lab.analytics.explore.wording.unfinished import Leftover, on_cut_off_work
 from foundation_lab.analytics.fault_effects.fault_table import new_streams
 from foundation_lab.analytics.fault_effects.ignored_failures import clearly_more, failed_calls
+from foundation_lab.analytics.run_names import context_of
 from foundation_lab.documents.card import Card
 from foundation_lab.documents.cells import Change, Strong
 from foundation_lab.documents.table import Column, Table
 from foundation_lab.experiments.impact import wording
+from foundation_lab.experiments.impact.figures import fault_figures, violation_figures
 from foundation_lab.experiments.impact.ranking import leading_row
 from foundation_lab.measures.items import ROUNDING
 from foundation_lab.measures.metrics import ADDED, KEY_PERCENTILES, UNITS
@@ -28,6 +31,7 @@ from foundation_lab.measures.open_figures import (
 )
 from foundation_lab.prose import plain, sentence
 from foundation_lab.recording.time_units import formatter_of
+from foundation_lab.units.formatting import count_text
 from foundation_lab.units.values import COUNT, TEXT, TIME, Formatter
 
 if TYPE_CHECKING:
@@ -67,11 +71,11 @@ def fault_card(
     violations: Sequence[Violation] = (),
 ) -> Card:
     """Return the card for the `fault_rows` of the given findings. Violations lead it."""
-    write = formatter_of(run)
+    write, context, figures = formatter_of(run), context_of(run), violation_figures(violations)
     lines = [wording.on_violation(each, write) for each in violations]
     if not rows:
         headline, *lines = lines or [wording.without_work(findings, write)]
-        return Card(sentence(headline), findings=lines)
+        return Card(sentence(headline), findings=lines, context=context, figures=figures)
     joint = [row for row in rows if row.is_harmed and row.compared_with != "other faults"]
     cautions = []
     if stuck := [row for row in joint if bounds_of(row.metrics.stuck).low]:
@@ -88,31 +92,31 @@ def fault_card(
     if new := new_streams([finding.episode for finding in findings]):
         lines.append(wording.on_new_streams(new))
     lines += on_ignored_failures(_ignored_failures(run, findings))
-    shown = _without_repetitions(rows)
+    figures += fault_figures(lead, rows, findings, write, most_effects=2 - len(figures))
+    table = fault_table(rows, write)
+    method = [*wording.method(rows), lead.effect.pair.thresholds.scope]
     return Card(
         sentence(headline),
-        fault_table(shown, write),
-        [
-            *wording.scope(shown, len(rows) - len(shown)),
-            f"seed {run.facts.seed}",
-            lead.effect.pair.thresholds.scope,
-        ],
+        table,
+        method,
         cautions,
         findings=lines,
+        context=context,
+        figures=figures,
     )
 
 
-def fault_table(rows: Sequence[FaultRow], write: Formatter) -> Table:
-    """Return the metrics without and with the faults. Those that degraded are bold.
+def fault_table(every: Sequence[FaultRow], write: Formatter) -> Table:
+    """Return the metrics without and with the faults. Those that degraded are marked.
 
     Throughput gets a column only if it degraded, since it otherwise mirrors the error rate.
     """
+    rows = _without_repetitions(every)
     metrics = list(_SHOWN)
     if any("throughput" in row.degraded for row in rows):
         metrics.append("throughput")
-    heading = "during fault" if any(row.compared_with == "before" for row in rows) else "fault"
     labels = [plain(wording.label(row, write)) for row in rows]
-    columns = [Column("fault", labels, TEXT, heading)]
+    columns = [Column("fault", labels, TEXT)]
     if any(row.violates for row in rows):
         is_first = [above != label for above, label in pairwise([None, *labels])]
         rules = [_rules(row) if shows else "" for row, shows in zip(rows, is_first, strict=True)]
@@ -122,7 +126,13 @@ def fault_table(rows: Sequence[FaultRow], write: Formatter) -> Table:
         changes = [_change(row, name) for row in rows]
         columns.append(Column(name, changes, UNITS[name], column_label(name)))
     columns.append(Column("recovered_at", list(map(wording.recovery, rows)), TIME, "recovered at"))
-    return Table(columns, write, is_grouped=True, has_sheet=False)
+    title, subtitle, notes = "Effect of each fault", "without → with", []
+    if any(row.compared_with == "before" for row in rows):
+        title, subtitle, notes = "During each fault", "before → during", [wording.WITHOUT_RERUN]
+    if omitted := len(every) - len(rows):
+        notes.append(f"not shown: {count_text(omitted, 'smaller row')} for the same faults")
+    table = Table(columns, write, is_grouped=True, has_sheet=False)
+    return replace(table, title=title, subtitle=subtitle, notes=notes)
 
 
 def fault_frame(rows: Sequence[FaultRow]) -> pl.DataFrame:
@@ -180,7 +190,7 @@ def _without_repetitions(rows: Sequence[FaultRow]) -> list[FaultRow]:
 
 def _change(row: FaultRow, metric: str) -> Change:
     is_degraded = metric in row.degraded and not row.may_be_chance
-    return Change(row.baseline.values[metric], row.metrics.values[metric], is_degraded)
+    return Change(row.baseline.values[metric], row.metrics.values[metric], is_degraded, "bad")
 
 
 def _rules(row: FaultRow) -> str:

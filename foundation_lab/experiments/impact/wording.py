@@ -38,12 +38,16 @@ if TYPE_CHECKING:
     from foundation_lab.units.clock import Clock
     from foundation_lab.units.values import Formatter
 
-_SCOPES: Final = {
-    "no faults": "without → with the faults, for work started between a fault and recovery",
-    "other faults": "rows “on top of the others” compare with a rerun that lacks only that fault",
-    "before": "before → during each fault, whatever the cause (no rerun), "
-    "for work started between the fault and recovery",
+_METHODS: Final = {
+    "no faults": "a fault's effect is measured from its start to recovery, "
+    "against a rerun without faults",
+    "other faults": "an effect “on top of the others” is measured against a rerun that lacks only "
+    "that fault",
+    "before": "a fault's effect is measured from its start to recovery, "
+    "against the time before the first fault",
 }
+
+WITHOUT_RERUN: Final = "without a rerun, the fault may not be the cause"
 
 _MOST_NAMED: Final = 2
 """With more kinds of fault than this, the headline only counts them and the table names them."""
@@ -126,16 +130,14 @@ def recovery(row: FaultRow) -> str | float | Remarked:
     return row.recovered_at
 
 
-def scope(rows: Sequence[FaultRow], omitted: int) -> list[str]:
-    """Return the clauses of the footer."""
-    first, *others = dict.fromkeys(_SCOPES[row.compared_with] for row in rows)
+def method(rows: Sequence[FaultRow]) -> list[str]:
+    """Return the clauses on how the rows were measured."""
+    clauses = list(dict.fromkeys(_METHODS[row.compared_with] for row in rows))
     if any(row.start < row.faults[0].start for row in rows):
-        first += ", or interrupted by it"
+        clauses.append("work that a fault interrupted counts towards its effect")
     if any(row.outcome == "unknown" and row.compared_with == "before" for row in rows):
-        others.append("where recovery is unknown, the interval ends with the fault")
-    if omitted:
-        others.append(f"not shown: {count_text(omitted, 'smaller row')} for the same faults")
-    return [first, *others, LATENCY_EXCLUDES_FAILURES]
+        clauses.append("where recovery is unknown, the effect is measured until the fault ends")
+    return [*clauses, LATENCY_EXCLUDES_FAILURES]
 
 
 def on_stuck_work(rows: Sequence[FaultRow]) -> str:
@@ -159,6 +161,11 @@ def noun_of(kind: Kind, group: str | None) -> str:
         return f"{code(kind.name)} event"
     is_unnamed = group in {None, kind.name, kind.noun, kind.plural}
     return kind.noun if is_unnamed else f"{code(group)} {kind.noun}"
+
+
+def subject_of(row: FaultRow) -> str:
+    """Return the words that precede a metric of a row, such as "`web`" or "request"."""
+    return row.kind.noun if row.group is None else code(row.stream)
 
 
 def reactions(finding: Finding) -> list[str]:
@@ -209,8 +216,7 @@ def _observed(row: FaultRow, write: Formatter) -> str:
 
 
 def _metric_of(row: FaultRow) -> str:
-    subject = row.kind.noun if row.group is None else code(row.stream)
-    return f"{subject} {metric_name(leading_metric(row))}"
+    return f"{subject_of(row)} {metric_name(leading_metric(row))}"
 
 
 def _harmless(row: FaultRow, finding: Finding, fault: str) -> str:
