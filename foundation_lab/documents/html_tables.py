@@ -1,9 +1,11 @@
 """Tables as HTML, in which no number is out of sight on a phone or on paper.
 
-``page.css`` has two layouts for a table that is too wide, and this module chooses one from the
-lengths of its texts. In a *stacked* row, each long text takes a line, and the numbers share the
-next one below common headings. If they do not fit either, the row is *labelled*: its cells wrap,
-each below its own heading.
+``page.css`` has two layouts for a table that is too wide for a phone, and this module chooses one
+from the widths of its texts. In a *stacked* row, each long text takes a line, and the numbers share
+the next one below common headings. If they do not fit either, the row is *labelled*: its cells
+wrap, each below its own heading.
+
+A table that is too wide for A4 is printed in parts, each of which repeats the names of the rows.
 """
 
 from __future__ import annotations
@@ -28,6 +30,8 @@ _GAP: Final = 0.7
 _GAP_WHEN_STACKED: Final = 0.34
 _WRAPPED: Final = 11
 """The width to which a text of several words can be wrapped and still be read."""
+_LONGEST_WORD: Final = 24
+"""A wider word is broken."""
 
 _BOLD: Final = 1.1
 _HEADING: Final = 0.88
@@ -43,6 +47,7 @@ class _Column(NamedTuple):
     """How a column is laid out.
 
     Attributes:
+        cells: Its texts.
         look: The class of its cells.
         is_name: Whether it precedes the numbers, and so names its row.
         is_line: Whether its cells take a whole line in the layouts for narrow places.
@@ -51,6 +56,7 @@ class _Column(NamedTuple):
     """
 
     heading: str
+    cells: Sequence[str]
     look: str
     is_name: bool
     is_line: bool
@@ -61,29 +67,34 @@ class _Column(NamedTuple):
 def table_of(grid: TextTable, style: Style) -> str:
     """Return a table that scrolls sideways only on a wide screen."""
     columns = list(_columns(grid))
-    layouts = _layouts(columns) if style.is_page else []
-    head, starts = "", []
+    if not style.is_page:
+        return f"<div{style.look('scroll')}>{_table(columns, style)}</div>"
+    whole, parts = _table(columns, style, _on_phone(columns)), _on_paper(columns)
+    region = 'tabindex="0"'  # so that the keyboard can scroll it
+    if len(parts) == 1:
+        return f'<div class="scroll" {region}>{whole}</div>'
+    printed = "".join(_table(part, style) for part in parts)
+    return f'<div class="scroll wide" {region}>{whole}</div><div class="printed">{printed}</div>'
+
+
+def _table(columns: Sequence[_Column], style: Style, layout: str = "") -> str:
+    head, cells = "", []
     for column in columns:
         look, label = column.look, ""
-        if layouts and column.is_line:
+        if layout and column.is_line:
             look += " line"
-        if layouts and not column.is_name and (column.is_line or "labelled" in layouts):
+        if not column.is_name and (layout == "labelled" or (layout and column.is_line)):
             label = f' data-label="{escaped(column.heading)}"'
-        starts.append(f"<td{style.look(look)}{label}>")
+        start = f"<td{style.look(look)}{label}>"
+        cells.append([f"{start}{_cell(text, column, style)}</td>" for text in column.cells])
         if look == "number":  # unlike a number, its heading may wrap on a narrow screen
             look = "above-number"
         head += f"<th{style.look(look)}>{escaped(column.heading)}</th>"
-    body = "".join(_row(row, starts, columns, style) for row in grid.rows)
-
-    region, table = "", style.look(" ".join(["grid", *layouts]))
-    if style.is_page:
-        region = ' tabindex="0"'  # so that the keyboard can scroll it
-    if "stacked" in layouts:
-        table += f' style="--n:{sum(not column.is_line for column in columns)}"'
-    return (
-        f"<div{style.look('scroll')}{region}><table{table}>"
-        f"<thead><tr>{head}</tr></thead><tbody>{body}</tbody></table></div>"
-    )
+    body = "".join(f"<tr>{''.join(row)}</tr>" for row in zip(*cells, strict=True))
+    attributes = style.look(f"grid {layout}".rstrip())
+    if layout == "stacked":
+        attributes += f' style="--n:{sum(not column.is_line for column in columns)}"'
+    return f"<table{attributes}><thead><tr>{head}</tr></thead><tbody>{body}</tbody></table>"
 
 
 def _columns(grid: TextTable) -> Iterator[_Column]:
@@ -96,22 +107,33 @@ def _columns(grid: TextTable) -> Iterator[_Column]:
         if is_number:
             look, least, names = "number", max(map(_unbroken, texts)), min(names, at)
         else:
-            look, least = "words", min(whole, _WRAPPED)
+            word = max((_width(word) for text in texts for word in text.split()), default=0)
+            look, least = "words", max(min(whole, _WRAPPED), min(word, _LONGEST_WORD))
         if grid.is_grouped and not at:
             look = "group"
         is_long = not is_number and max(map(len, texts)) > _LONGEST_IN_COLUMN
         widths = max(of_heading, whole), max(of_heading, least)
-        yield _Column(heading, look, at < names, at < names or is_long, *widths)
+        yield _Column(heading, cells, look, at < names, at < names or is_long, *widths)
 
 
-def _layouts(columns: Sequence[_Column]) -> list[str]:
-    """Return the class that selects the layout on a phone, and ``wide`` if paper needs it too."""
+def _on_phone(columns: Sequence[_Column]) -> str:
+    """Return the class that selects the layout on a phone, unless the table fits as it is."""
     if sum(column.whole + _GAP for column in columns) <= _PHONE:
-        return []
-    if sum(column.least + _GAP for column in columns) > _PAPER:
-        return ["labelled", "wide"]
+        return ""
     beside = [column.least + _GAP_WHEN_STACKED for column in columns if not column.is_line]
-    return ["stacked" if beside and sum(beside) <= _PHONE else "labelled"]
+    return "stacked" if beside and sum(beside) <= _PHONE else "labelled"
+
+
+def _on_paper(columns: Sequence[_Column]) -> list[list[_Column]]:
+    """Divide the columns into as few parts as fit on paper."""
+    names = [column for column in columns if column.is_name] or [columns[0]]
+    parts = [[*names]]
+    for column in columns[len(names) :]:
+        width = sum(each.least + _GAP for each in (*parts[-1], column))
+        if width > _PAPER and len(parts[-1]) > len(names):
+            parts.append([*names])
+        parts[-1].append(column)
+    return parts
 
 
 def _width(text: str) -> float:
@@ -127,22 +149,12 @@ def _unbroken(number: str) -> float:
     return max(text_width(part, size) for part in parts)
 
 
-def _row(
-    texts: Sequence[str], starts: Sequence[str], columns: Sequence[_Column], style: Style
-) -> str:
-    cells = (
-        f"{start}{_cell(text, style, is_number=column.look == 'number')}</td>"
-        for text, start, column in zip(texts, starts, columns, strict=True)
-    )
-    return f"<tr>{''.join(cells)}</tr>"
-
-
-def _cell(text: str, style: Style, *, is_number: bool) -> str:
+def _cell(text: str, column: _Column, style: Style) -> str:
     if isinstance(text, Changed):
         return _change(text, style)
-    if is_number:
+    if column.look == "number":
         content = _BEFORE_LIMIT.sub("<br>", escaped(text))
-    elif style.names.has_key(text):
+    elif style.names.has_key(text) and (column.is_name or column.heading == "stream"):
         content = style.key(text) + style.name(text, tag="span")
     else:
         content = escaped(text)
@@ -153,10 +165,9 @@ def _cell(text: str, style: Style, *, is_number: bool) -> str:
 
 def _change(cell: Changed, style: Style) -> str:
     """Return a small "before", the "after", and below them the size of a significant change."""
-    parts = [escaped(cell.after)]
     tone = style.look(cell.tone) if cell.tone else ""
-    if cell.is_strong:
-        parts[0] = f"<b{tone}>{parts[0]}</b>"
+    tag = "b" if cell.is_strong else "span"
+    parts = [f"<{tag}{tone}>{escaped(cell.after)}</{tag}>"]
     if cell.before:
         parts.insert(0, f"<small{style.look('before')}>{escaped(cell.before)} →</small>")
     remark = cell.remark and f"<span{style.look('remark')}>{escaped(cell.remark)}</span>"

@@ -156,3 +156,14 @@ def test_long_names_get_short_labels_that_differ_and_stay_whole_in_sentences(nam
     assert max(map(len, labels.values())) <= 24
     blocks = [Context("", [], Names(labels=labels)), Paragraph([f"`{names[0]}`"])]
     assert BeautifulSoup(html.for_page(blocks).html, "html.parser").code.text == names[0]
+
+
+def test_paper_gets_every_column_of_a_wide_table_in_parts_that_repeat_the_names():
+    units = {"stream": TEXT} | {f"measurement_{n}": SECONDS for n in range(20)}
+    table = Table.of(units, [["web", *range(1, 21)], ["jobs", *range(21, 41)]])
+    soup = BeautifulSoup(html.for_page([table]).html, "html.parser")
+    (whole,), parts = (tables_of_html(soup.select_one(each)) for each in (".scroll", ".printed"))
+    assert 1 < len(parts) < 5
+    for number, (name, *cells) in enumerate(whole):
+        assert {part[number][0] for part in parts} == {name}
+        assert [cell for part in parts for cell in part[number][1:]] == cells
