@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import re
 from bisect import bisect_right
 from collections.abc import Iterable, Sequence
 from typing import Final, NamedTuple
@@ -220,6 +221,16 @@ def first_few(values: Iterable[object], most: int, separator: str = ", ") -> str
     texts = [str(value) for value in values]
     shown, others = separator.join(texts[:most]), len(texts) - most
     return f"{shown} and {others:,} more" if others > 0 else shown
+
+
+def natural_order(name: str) -> list[tuple[str, int]]:
+    """Return a key that sorts the numbers within names by their value.
+
+    >>> sorted(["web-10", "web-2", "api", "web"], key=natural_order)
+    ['api', 'web', 'web-2', 'web-10']
+    """
+    parts = re.findall(r"([^0-9]*)([0-9]{0,18})", name)
+    return [(text, int(digits) if digits else -1) for text, digits in parts]
 
 
 def truncated(text: str, longest: int) -> str:

@@ -16,6 +16,7 @@ from foundation_lab.recording.work.declared.entities import declared_work, leadi
 from foundation_lab.recording.work.journeys.members import unrelated_streams
 from foundation_lab.recording.work.journeys.rows import may_outlast_requests
 from foundation_lab.recording.work.kinds import JOURNEYS, PROCESSES, Kind
+from foundation_lab.units.formatting import natural_order
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Mapping, Sequence
@@ -157,8 +158,9 @@ def _streams_of_kind(run: Events, kind: Kind) -> dict[str, Stream]:
     """Return the streams of a derived kind of work, or none if it cannot be derived."""
     if (work := _derived(run, kind)) is None:
         return {}
-    groups = items_of(work).by_group.items()
-    return {group: Stream(group, kind, group, items, run) for group, items in groups}
+    groups = items_of(work).by_group
+    names = sorted(groups, key=natural_order)
+    return {name: Stream(name, kind, name, groups[name], run) for name in names}
 
 
 def _derived(run: Events, kind: Kind) -> kinds.Work | None:

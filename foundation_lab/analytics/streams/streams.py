@@ -14,6 +14,7 @@ from foundation_lab.measures.study import Study
 from foundation_lab.recording.dataframes import with_facts_of
 from foundation_lab.recording.sessions.labels import noun_for
 from foundation_lab.recording.work.kinds import SESSIONS, Kind, Work, work_named
+from foundation_lab.units.formatting import natural_order
 
 if TYPE_CHECKING:
     from foundation_lab.recording.events import Events
@@ -76,12 +77,12 @@ def streams_of(recording: Events) -> list[Stream]:
     uses = Counter(group for items in ledger.items.values() for group in items.groups)
     streams = []
     for kind_name, items in ledger.items.items():
-        for group, own in items.by_group.items():
+        for group in sorted(items.by_group, key=natural_order):
             kind = ledger.kinds[kind_name]
             if kind_name == SESSIONS.name:
                 kind = kind._replace(noun=noun_for([group]))
             name = group if uses[group] == 1 else f"{group} ({kind.plural})"
-            streams.append(Stream(name, kind, group, own, recording))
+            streams.append(Stream(name, kind, group, items.by_group[group], recording))
     return streams
 
 
