@@ -12,12 +12,16 @@ import polars as pl
 
 from foundation_lab.analytics.explore.result import Analysis, Curve, PlotData
 from foundation_lab.analytics.explore.wording import unfinished as wording
-from foundation_lab.analytics.explore.wording.phrases import column_label, with_variant
-from foundation_lab.analytics.explore.wording.scope import scope_notes
+from foundation_lab.analytics.explore.wording.phrases import (
+    column_label,
+    metric_label,
+    with_variant,
+)
+from foundation_lab.analytics.explore.wording.scope import context_of_survey, scope_notes
 from foundation_lab.analytics.outcomes import Outcome
 from foundation_lab.analytics.streams.unfinished import Unfinished
 from foundation_lab.documents.card import Card
-from foundation_lab.documents.cells import Cell
+from foundation_lab.documents.cells import Cell, Worded
 from foundation_lab.documents.table import Column, Table
 from foundation_lab.measures.open_figures import bound_columns, without_open
 from foundation_lab.prose import sentence
@@ -27,6 +31,7 @@ from foundation_lab.units.values import COUNT, NUMBER, TEXT, TIME, Formatter
 if TYPE_CHECKING:
     from foundation_lab.analytics.explore.query import Query, Scope
     from foundation_lab.analytics.explore.subjects import Label
+    from foundation_lab.charts.names import Names
 
 Summary = TypeVar("Summary")
 Part = TypeVar("Part")
@@ -36,6 +41,9 @@ ROW_UNIT: Final = "row unit"
 
 MOST_ROWS: Final = 20
 """The maximum number of rows to display. The dataframe always contains all of them."""
+
+_OF_METRICS: Final = {"metric", "related_metric"}
+"""The columns whose values are the identifiers of metrics, which a table shows as words."""
 
 _DTYPES: Final = {TEXT: pl.String, COUNT: pl.Int64}
 
@@ -72,7 +80,10 @@ class Variant(Generic[Summary]):
 
 
 class Row(NamedTuple):
-    """A row of a result: its subject, its `values` by column, and the `unit` of its metric."""
+    """A row of a result: its subject, its `values` by column, and the `unit` of its metric.
+
+    A value that is `Worded` is a number in the frame, and words in the table.
+    """
 
     variant: Variant[Any]
     label: Label
@@ -101,6 +112,9 @@ class Survey(Generic[Summary]):
         settings: The columns that identify a variant, such as `run`. Empty for a single variant.
         is_sweep: Whether the runs come from a sweep.
         cautions: Caveats about missing or broken runs.
+        system: The name of the model or the log.
+        length: Words such as ``100 s simulated``, if all of a single simulation was examined.
+        names: The colours of a single run's streams. Several runs are told apart by colour instead.
     """
 
     query: Query
@@ -108,6 +122,9 @@ class Survey(Generic[Summary]):
     settings: pl.DataFrame
     is_sweep: bool = False
     cautions: Sequence[str] = ()
+    system: str = ""
+    length: str = ""
+    names: Names | None = None
 
     @property
     def leftovers(self) -> list[wording.Leftover]:
@@ -124,7 +141,7 @@ class Survey(Generic[Summary]):
             replace(one, replicates=list(map(examine, one.replicates)))  # type: ignore[arg-type]
             for one in self.variants
         ]
-        return Survey(self.query, variants, self.settings, self.is_sweep, self.cautions)
+        return replace(self, variants=variants)  # type: ignore[return-value]
 
     def by_subject(
         self, parts: Callable[[Summary], Mapping[Label, Part]]
@@ -154,7 +171,7 @@ class Survey(Generic[Summary]):
         """Build a result, adding the survey's settings, keys, scope and caveats.
 
         `columns` maps each non-key column to its unit. `rows` and `curves` must be ordered by
-        importance, unless an `excerpt` chooses the rows to display. `findings` appear below the
+        importance, unless an `excerpt` chooses the rows to display. `findings` precede the
         table. Pass all text as clauses, not as full sentences.
         """
         if any(variant.scope.omits_stuck_work for variant in self.variants):
@@ -163,8 +180,7 @@ class Survey(Generic[Summary]):
         frame = self._frame(columns, rows)
         ends, units = [], dict(columns)
         for name, unit in columns.items():
-            values = [row.values.get(name) for row in rows]
-            for column in bound_columns(name, values, _DTYPES.get(unit, pl.Float64)):
+            for column in bound_columns(name, _values(name, rows), _DTYPES.get(unit, pl.Float64)):
                 ends.append(column)
                 units[column.name] = unit
         notes, caveats = self._on_unfinished_work()
@@ -185,6 +201,7 @@ class Survey(Generic[Summary]):
                 tuple(dict.fromkeys(cautions)),
                 findings=findings,
                 advisories=advisories,
+                context=context_of_survey(self, (row.label.name for row in rows)),
             ),
             _plot=plot,
         )
@@ -273,15 +290,22 @@ class Survey(Generic[Summary]):
             values = [row.values.get(column) for row in rows]
             if frame[column].dtype == pl.Datetime:
                 values = list(map(_Dated, values, frame[column]))
+            elif column in _OF_METRICS:
+                values = [each and Worded(each, metric_label(each)) for each in values]
             units = of_rows if unit == ROW_UNIT else unit
             shown.append(Column(column, values, units, column_label(column)))
         writers = [row.variant.scope.write for row in rows] or self.variants[0].scope.write
         return Table(shown, writers, name=name.replace("_", " "))
 
 
+def _values(name: str, rows: Sequence[Row]) -> list[Any]:
+    cells = (row.values.get(name) for row in rows)
+    return [each.value if isinstance(each, Worded) else each for each in cells]
+
+
 def _column(name: str, unit: str, rows: Sequence[Row], scope: Scope) -> pl.Series:
     """Build one column of the result, converting times to dates if the input had dates."""
-    values = without_open([row.values.get(name) for row in rows])
+    values = without_open(_values(name, rows))
     column = pl.Series(name, values, _DTYPES.get(unit, pl.Float64))
     column = column.fill_nan(None) if column.dtype.is_float() else column
     if unit != TIME or scope.origin is None:

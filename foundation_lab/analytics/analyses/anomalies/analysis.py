@@ -38,6 +38,7 @@ from foundation_lab.analytics.explore.survey import ROW_UNIT, Row, Survey, Varia
 from foundation_lab.analytics.outcomes import Outcome, is_large_change_of_share
 from foundation_lab.analytics.stats.excursions import FEWEST_AFFECTED, LASTING
 from foundation_lab.analytics.streams.significance import is_far_less_work, mean_effect
+from foundation_lab.documents.cells import Worded
 from foundation_lab.measures.metrics import KEY_TAILS, UNITS
 from foundation_lab.recording.events import Events
 from foundation_lab.recording.frame_logs import is_simulated
@@ -292,6 +293,7 @@ def conclude(
         [_row(*entry) for entry in verdict.entries],
         outcome=verdict.outcome,
         footer=wording.footer(verdict),
+        findings=wording.referrals(verdict),
         cautions=wording.cautions(verdict),
         curves=_curves(verdict),
     )
@@ -478,7 +480,12 @@ def _row(subject: Tested, anomaly: Anomaly) -> Row:
         "outcome": anomaly.outcome.value,
         "seeds": len(anomaly.inside),
     }
-    return Row(subject.variant, subject.label, values, subject.unit_of(anomaly.metric))
+    label = subject.label
+    if anomaly.is_silence:  # its throughput is only that of a stray request or two
+        values["value"] = Worded(value, "silent")
+        if wording.is_unnamed(label):
+            label = label._replace(key=(wording.pool_name(label.noun),))
+    return Row(subject.variant, label, values, subject.unit_of(anomaly.metric))
 
 
 def _curves(verdict: Verdict) -> list[Curve]:

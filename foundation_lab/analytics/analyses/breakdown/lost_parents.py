@@ -38,7 +38,7 @@ def on_lost_parents(run: Events, name: str, slowest: pl.DataFrame) -> dict[str, 
     ]
     caveat = Note(
         f"{first_few(map(code, lost), 3)} spans have no parent but always run during {code(name)}, "
-        "in other threads, so any wait for them counts as the caller's self time",
+        "in other threads, so any wait for them counts as the caller's own latency",
         "to link them, use `pool.submit(contextvars.copy_context().run, function)`",
     )
     return {name: caveat} if lost else {}

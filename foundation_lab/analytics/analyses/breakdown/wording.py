@@ -91,7 +91,7 @@ def on_largest_spans(stream: str, mean: str, shares: Mapping[str, float]) -> str
 
 def footer_of_spans(background: Collection[str]) -> list[str]:
     """Explain what the stages of a span include, and name the spans that they leave out."""
-    clauses = ["each stage is a span's self time on the critical path, including any waiting"]
+    clauses = ["each stage is a span's own latency on the critical path, including any waiting"]
     if names := first_few(map(code, sorted(background)), 3):
         clauses.append(f"{names} spans that outlived their parents are not counted")
     return clauses
@@ -100,5 +100,5 @@ def footer_of_spans(background: Collection[str]) -> list[str]:
 def footer(sample_size: int | None, *, are_processes: bool) -> list[str]:
     """Explain the typical and slowest bands."""
     shown = "processes that ended" if are_processes else "successful journeys"
-    bands = f"means of {shown}: typical is p40 to p60, slowest is the top 5 %"
+    bands = f"a breakdown shows means of {shown}: typical is p40 to p60, slowest is the top 5 %"
     return [bands if sample_size is None else f"{bands}; up to {sample_size} are sampled from each"]

@@ -88,11 +88,11 @@ def footer(rows: Sequence[Row], *, is_sweep: bool) -> list[str]:
 
 
 def on_windows(windows: Windows, write: Formatter, *, is_work: bool) -> str:
-    """Return a clause such as ``windows of 1 min every 10 s``."""
+    """Return a clause such as ``percentiles use windows of 1 min every 10 s``."""
     lengths = dict.fromkeys([windows.length, windows.step])
     texts = [window_text(length, in_model_time=write.in_model_time) for length in lengths]
-    dating = ", by start time, and throughput by end time" if is_work else ""
-    return f"windows of {' every '.join(texts)}{dating}"
+    dating = "; work counts at its start, throughput at its end" if is_work else ""
+    return f"percentiles use windows of {' every '.join(texts)}{dating}"
 
 
 def on_overall(log: Row, percentiles: Sequence[str]) -> str:

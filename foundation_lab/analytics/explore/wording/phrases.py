@@ -28,6 +28,15 @@ def column_label(column: str) -> str:
     return re.sub(r"(?<=\d)_(?=\d)", ".", column).replace("_", " ")
 
 
+def metric_label(metric: str) -> str:
+    """Return a metric's name in a table, which is as short as its identifier.
+
+    >>> metric_label("p99"), metric_label("queue_length"), metric_label("self_time")
+    ('p99', 'queue length', 'own latency')
+    """
+    return "own latency" if metric == "self_time" else column_label(metric)
+
+
 def metric_name(metric: str, quantity: str = "latency") -> str:
     """Return a metric's display name. `quantity` is what the percentiles measure.
 
@@ -36,11 +45,11 @@ def metric_name(metric: str, quantity: str = "latency") -> str:
     """
     if metric in LATENCIES:
         return f"{METRICS[metric].label} {quantity}".rstrip()
-    return "work in flight" if metric == "in_flight" else metric.replace("_", " ")
+    return "work in flight" if metric == "in_flight" else metric_label(metric)
 
 
 def on_durations(labels: Iterable[Label]) -> list[str]:
-    """Return the footer notes that say what the durations of some streams are."""
+    """Return the clauses of the method that say what the durations of some streams are."""
     every = list(labels)
     notes = [LATENCY_EXCLUDES_FAILURES] if any(label.has_outcomes for label in every) else []
     names = {

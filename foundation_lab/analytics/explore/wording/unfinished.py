@@ -16,8 +16,8 @@ if TYPE_CHECKING:
 NOT_COUNTED: Final = "latency excludes work that was still in flight at the end"
 BOUNDED: Final = "work whose outcome is unknown gives only bounds"
 STUCK: Final = "stuck work counts as failed"
-LATE_INCLUDED: Final = "includes work that finished after the run"
-LATE_EXCLUDED: Final = "excludes work that finished after the run"
+LATE_INCLUDED: Final = "figures include work that finished after the run"
+LATE_EXCLUDED: Final = "figures exclude work that finished after the run"
 
 
 _MOST_NAMED: Final = 3
@@ -45,7 +45,7 @@ def on_cut_off_work(streams: Sequence[Leftover]) -> list[str]:
 def on_stragglers(streams: Sequence[Leftover]) -> list[str]:
     """Return the footer note, if any, for slow items that are too few for a caveat."""
     counts = [(one, one.work.cut_off) for one in streams if one.work.has_straggler]
-    return _counted("excludes slow work that is still in flight", counts)
+    return _counted("latency excludes slow work that is still in flight", counts)
 
 
 def on_stuck_work(streams: Sequence[Leftover]) -> list[str]:
