@@ -9,7 +9,6 @@ from foundation_lab.charts.drawing.labels import split_at_difference
 from foundation_lab.charts.drawing.marks import Bars, Heat, Intervals, Line, Points, Steps
 from foundation_lab.charts.page.graphic import graphic_of
 from foundation_lab.charts.palette import BLUE, RED
-from foundation_lab.charts.plotly.figure import chart_of, figure_of
 from foundation_lab.units.clock import Clock
 
 TIME = Axis("time (s)", range=(0, 10), time=RunTime(Clock(None, 10), 0, 10))
@@ -94,17 +93,6 @@ def test_many_points_have_few_tooltips_and_each_is_a_real_point(kind):
     assert len(found) <= 200
     assert ["7.77 s", "a: 500"] in found
     assert sum(text == "a: 500" for _, text in found) == 1
-
-
-def test_edited_figure_keeps_its_headings_its_tooltips_and_its_linked_zoom():
-    line = Line("a", [1, 2], [3, 4], texts=["one", "two"], shows_values=False, panel=1)
-    original = chart(line, headings=["upper", "lower"])
-    edited = chart_of(figure_of(original).update_layout(title="Mine"))
-    assert tooltips(edited, 1) == tooltips(original, 1) == [["1 s", "a: one"], ["2 s", "a: two"]]
-    graphic = graphic_of(edited)
-    assert graphic.data["zoom"]["seconds"] == (0, 10)
-    assert "<small>upper</small>" in graphic.body
-    assert "<small>lower</small>" in graphic.body
 
 
 def test_names_are_split_where_they_begin_to_differ():

@@ -101,10 +101,11 @@ def graphic_of(figure: Chart | Graphic, *, has_title: bool = True) -> Graphic:
 @cache
 def asset(name: str) -> str:
     """Return a style sheet or script, with the line ends that browsers use when they hash it."""
-    file = _ASSETS / name
-    if name == PLOTLY[0]:
-        file = files("plotly") / "package_data" / name
-    return file.read_text(encoding="utf-8")
+    if name != PLOTLY[0]:
+        return (_ASSETS / name).read_text(encoding="utf-8")
+    library = (files("plotly") / "package_data" / name).read_text(encoding="utf-8")
+    # One of its patterns has the character by which tools recognise a page with garbled text.
+    return library.replace("\N{REPLACEMENT CHARACTER}", r"\ufffd")
 
 
 def in_script(json: str) -> str:

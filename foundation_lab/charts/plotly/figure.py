@@ -2,23 +2,27 @@
 
 from __future__ import annotations
 
+import hashlib
 import sys
-import warnings
 from copy import deepcopy
-from dataclasses import replace
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 import plotly.graph_objects as go
 
-from foundation_lab.charts.drawing.chart import Chart
-from foundation_lab.charts.drawing.scales import Scale
-from foundation_lab.charts.plotly.reading import from_plotly
 from foundation_lab.charts.plotly.templates import initial_template, is_dark, recolour
 from foundation_lab.charts.plotly.theme import notebook_style
 from foundation_lab.charts.plotly.writing import to_plotly
 from foundation_lab.charts.svg.page import picture
 
+if TYPE_CHECKING:
+    from foundation_lab.charts.drawing.chart import Chart
+
 _INTERACTIVE: Final = "application/vnd.plotly.v1+json"
+
+_NO_PICTURE: Final = (
+    "This figure was edited, so only plotly can draw it. Use write_image() or write_html(), or "
+    "add it to a report. A title that you pass to plot(title=...) does not count as an edit."
+)
 
 _NO_TEMPLATE: Final[dict[str, Any]] = {"template": {}}
 """Without this, plotly loads its default template, only for it to be replaced."""
@@ -28,24 +32,29 @@ class Figure(go.Figure):  # type: ignore[misc]
     """A plotly figure whose output in a notebook includes a picture, and follows a dark theme.
 
     JupyterLab and VS Code show the interactive figure. Exported pages and sites such as GitHub have
-    no plotly.js, and show the picture.
+    no plotly.js, and show the picture, which a figure has only until it is edited.
     """
 
     _chart: Chart | None = None
+    _unedited: bytes = b""
+    """The digest of the figure as it was made from its chart."""
 
     def __init__(self, *arguments: Any, **options: Any) -> None:
         super().__init__(*arguments, **options)
         self.layout.on_change(_follow_template, "template")
 
     def svg(self) -> str:
-        """Return a picture of the figure with all edits, drawn without a browser.
+        """Return a picture of the figure, drawn without a browser.
 
         The picture is dark where the page that shows it, or else the system, has a dark theme.
 
         Raises:
-            ValueError: The figure has other traces than lines, markers, bars and heat maps.
+            ValueError: The figure was edited.
         """
-        return picture(chart_of(self))
+        chart = chart_of(self)
+        if chart is None:
+            raise ValueError(_NO_PICTURE)
+        return picture(chart)
 
     def show(self, *arguments: Any, **options: Any) -> None:
         """Show the figure as plotly does; in a notebook, add the picture and the dark theme."""
@@ -54,12 +63,10 @@ class Figure(go.Figure):  # type: ignore[misc]
         if display is None or set(bundle) != {_INTERACTIVE}:
             super().show(*arguments, **options)
             return
-        try:
-            bundle["image/svg+xml"] = self.svg()
-        except Exception as error:  # noqa: BLE001  (users can add anything; plotly still shows it)
-            warnings.warn(
-                f"This figure will be missing from exported notebooks: {error}", stacklevel=2
-            )
+        if chart := chart_of(self):
+            bundle["image/svg+xml"] = picture(chart)
+        else:  # an exported page says this in its place
+            bundle["text/plain"] = _NO_PICTURE
         display.display(bundle, raw=True)
         display.display({"text/html": notebook_style(), "text/plain": ""}, raw=True)
 
@@ -71,28 +78,18 @@ class Figure(go.Figure):  # type: ignore[misc]
         else:
             super()._ipython_display_()
 
-
-def chart_of(figure: Figure) -> Chart:
-    """Return a figure with all edits as a chart; see `Figure.svg` for errors."""
-    original = figure._chart
-    if original is not None and figure.to_json() == figure_of(original).to_json():
-        return original
-    if is_dark(figure.layout.template.to_plotly_json()):  # a picture follows its page instead
-        figure = Figure(figure)
-        recolour(figure, dark=False)
-    traces = [trace.to_plotly_json() for trace in figure.data]
-    chart = from_plotly(traces, figure.layout.to_plotly_json())
-    return chart if original is None else _on_clock_of(original, chart)
+    def __reduce__(self) -> Any:
+        """Let copies and pickles of an unedited figure keep its chart, which plotly would drop."""
+        if chart := chart_of(self):
+            return figure_of, (chart,)
+        return super().__reduce__()
 
 
-def _on_clock_of(original: Chart, edited: Chart) -> Chart:
-    """Return an edited chart whose time axes are those of a run again, unless they were changed."""
-    x = original.panels[0].x
-    ends, panels = Scale(x).numbers, []
-    for panel in edited.panels:
-        is_same = panel.x.scale == x.scale and (ends(panel.x.range) == ends(x.range)).all()
-        panels.append(replace(panel, x=replace(panel.x, time=x.time)) if is_same else panel)
-    return replace(edited, panels=panels)
+def chart_of(figure: go.Figure) -> Chart | None:
+    """Return the chart of one of our figures; ``None`` if it was edited, or is the user's own."""
+    if isinstance(figure, Figure) and figure._chart and figure._unedited == _digest(figure):
+        return figure._chart
+    return None
 
 
 def figure_of(chart: Chart) -> Figure:
@@ -106,8 +103,12 @@ def figure_of(chart: Chart) -> Figure:
     # `update_layout` gives the same, but takes twice as long.
     figure.layout = layout | axes | _NO_TEMPLATE
     _set_template(figure)
-    figure._chart = chart
+    figure._chart, figure._unedited = chart, _digest(figure)
     return figure
+
+
+def _digest(figure: Figure) -> bytes:
+    return hashlib.sha256(figure.to_json().encode(errors="surrogatepass")).digest()
 
 
 def _set_template(figure: Figure) -> None:

@@ -1,4 +1,4 @@
-"""The style sheet that makes a figure follow the theme of JupyterLab or of an exported notebook.
+"""The style sheets that make our figures follow the theme of a notebook or of a report.
 
 The kernel does not know the theme, and the theme can change while a figure is shown. So the figure
 keeps its light colours, and a hidden output after it replaces them in the browser. It also lets the
@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from foundation_lab.charts.palette import IN_DARK_THEME, SOFT, WHITE
+from foundation_lab.charts.palette import BLACK, IN_DARK_THEME, SOFT, WHITE
 
 _MARK: Final = "fl-figure-theme"
 _STYLE_OUTPUT: Final = f".jp-OutputArea-child:has(> * > .{_MARK})"
@@ -19,21 +19,32 @@ _FIGURE_OUTPUT: Final = f".jp-OutputArea-child:has(+ * > * > .{_MARK})"
 
 def notebook_style() -> str:
     """Return the HTML of the output that follows a figure; it affects no other figure."""
-    background, text = IN_DARK_THEME[WHITE], IN_DARK_THEME[SOFT]
-    dark = [
-        "color-scheme:dark;",
-        f".main-svg:first-child,.modebar-group{{background:{background}!important}}",
-        f".modebar-btn path{{fill:{text}!important}}",
-        f".spikeline{{stroke:{text};stroke-width:1px}}",
-    ]
-    for light, replacement in IN_DARK_THEME.items():
-        red, green, blue = bytes.fromhex(light.removeprefix("#"))
-        for paint in ("fill", "stroke"):
-            written_by_plotly = f'[style*="{paint}: rgb({red}, {green}, {blue})"]'
-            dark.append(f"{written_by_plotly}{{{paint}:{replacement}!important}}")
     return (
         f'<style class="{_MARK}">{_STYLE_OUTPUT}{{display:none}}'
         f"{_FIGURE_OUTPUT} img{{max-width:100%;height:auto}}"
         f"[data-jp-theme-light=true] {_FIGURE_OUTPUT}{{color-scheme:only light}}"
-        f"[data-jp-theme-light=false] {_FIGURE_OUTPUT}{{{''.join(dark)}}}</style>"
+        f"[data-jp-theme-light=false] {_FIGURE_OUTPUT}{{color-scheme:dark;{_dark_colours()}}}"
+        "</style>"
     )
+
+
+def page_style() -> str:
+    """Return the style sheet of a report with a figure that has our template."""
+    rule = f".plotly-figure.ours{{{_dark_colours()}}}"
+    return f"<style>@media screen and (prefers-color-scheme:dark){{{rule}}}</style>"
+
+
+def _dark_colours() -> str:
+    """Return rules that replace our colours, and the black of a user's addition, in a figure."""
+    background, text = IN_DARK_THEME[WHITE], IN_DARK_THEME[SOFT]
+    rules = [
+        f".main-svg:first-child,.modebar-group{{background:{background}!important}}",
+        f".modebar-btn path{{fill:{text}!important}}",
+        f".spikeline{{stroke:{text};stroke-width:1px}}",
+    ]
+    for light, dark in (IN_DARK_THEME | {"#000000": IN_DARK_THEME[BLACK]}).items():
+        red, green, blue = bytes.fromhex(light.removeprefix("#"))
+        for paint in ("fill", "stroke"):
+            written_by_plotly = f'[style*="{paint}: rgb({red}, {green}, {blue})"]'
+            rules.append(f"{written_by_plotly}{{{paint}:{dark}!important}}")
+    return "".join(rules)

@@ -1,8 +1,27 @@
-"""What a report can show of plotly's figures. Its page has neither WebGL nor a network."""
+"""A plotly figure in a report, whose page has neither WebGL nor a network.
+
+An unedited figure of ours is drawn like the report's other charts. Any other one is left to
+plotly's script, which adds almost 5 MB to the page, but is the only one to know all its attributes.
+"""
 
 from __future__ import annotations
 
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
+
+from plotly.io import to_json
+
+from foundation_lab.charts.page.graphic import PLOTLY, in_script
+from foundation_lab.charts.palette import BLACK
+from foundation_lab.charts.plotly.figure import chart_of
+from foundation_lab.charts.plotly.templates import is_dark
+from foundation_lab.charts.plotly.theme import page_style
+from foundation_lab.documents.blocks import Markup
+from foundation_lab.documents.foreign_html import visible_text
+from foundation_lab.errors import warn
+from foundation_lab.telemetry.masking import shown_text
+
+if TYPE_CHECKING:
+    from foundation_lab.charts.drawing.chart import Chart
 
 _WITHOUT_WEBGL: Final = {"scattergl": "scatter", "scatterpolargl": "scatterpolar"}
 """Plotly Express chooses the first of each pair by itself, above 1,000 rows."""
@@ -21,20 +40,49 @@ _NEEDS: Final = {
 }
 
 
-def without_webgl(figure: Any) -> Any:
-    """Return a figure in which traces for WebGL are replaced by their equivalents for SVG."""
-    if not any(trace.type in _WITHOUT_WEBGL for trace in figure.data):
-        return figure
-    from plotly.graph_objects import Figure  # noqa: PLC0415  (only for a user's figure)
-
+def drawn(figure: Any) -> Chart | Markup:
+    """Return a figure as a chart, or as the data for plotly's script."""
+    if chart := chart_of(figure):
+        return chart
     content = figure.to_dict()
-    traces = [
-        each | {"type": _WITHOUT_WEBGL.get(each["type"], each["type"])} for each in content["data"]
-    ]
-    return Figure(traces, content["layout"], skip_invalid=True)
+    for part in (content, *content.get("frames", ())):
+        for trace in part.get("data", ()):
+            kind = trace.get("type")
+            if kind in _NEEDS:
+                problem = f"Charts of type {kind} need {_NEEDS[kind]}, which reports do not support"
+                remedy = "Pass IPython.display.Image(figure.to_image()) instead."
+                warn(f"{problem}. {remedy}", UserWarning)
+                return Markup(f"<p>Figure omitted. {problem}.</p>")
+            if kind in _WITHOUT_WEBGL:
+                trace["type"] = _WITHOUT_WEBGL[kind]
+    text = in_script(to_json(_without_secrets(content), validate=False))
+    theme = _theme_of(content["layout"])
+    data = f'<script type="application/json">{text}</script>'
+    style = page_style() if theme == "ours" else ""
+    return Markup(f'{style}<div class="plotly-figure {theme}">{data}</div>', PLOTLY)
 
 
-def obstacle(figure: Any) -> str | None:
-    """Return why a report cannot show a figure; ``None`` if it can."""
-    kind = next((trace.type for trace in figure.data if trace.type in _NEEDS), None)
-    return kind and f"Charts of type {kind} need {_NEEDS[kind]}, which reports do not support"
+def title_of(figure: Any) -> str:
+    """Return the title of a figure as plain text, or else the titles of its axes."""
+    layout = figure.layout
+    axes = filter(None, [layout.yaxis.title.text, layout.xaxis.title.text])
+    return visible_text(layout.title.text or " by ".join(axes))
+
+
+def _theme_of(layout: dict[str, Any]) -> str:
+    """Return the class of a figure in ``plotly_figures.css``. Only our colours have dark ones."""
+    template = layout.get("template", {})
+    if "color" in layout.get("font", {}):
+        template = {"layout": layout}
+    if is_dark(template):
+        return "dark"
+    is_ours = template.get("layout", {}).get("font", {}).get("color") == BLACK
+    return "ours" if is_ours and "paper_bgcolor" not in layout else "light"
+
+
+def _without_secrets(value: Any) -> Any:
+    if isinstance(value, dict):  # arrays of numbers are in base64
+        return value if "bdata" in value else {k: _without_secrets(v) for k, v in value.items()}
+    if isinstance(value, list | tuple) or getattr(value, "dtype", None) == "O":
+        return list(map(_without_secrets, value))
+    return shown_text(value) if isinstance(value, str) else value

@@ -1,7 +1,6 @@
 """Titles and subtitles take as many lines as they need, and lose no word."""
 
 import polars as pl
-import pytest
 
 from foundation_lab import lab
 from foundation_lab.charts.drawing.canvas import Canvas
@@ -36,12 +35,8 @@ def test_word_that_is_longer_than_a_line_is_broken():
     assert [len(line) for line in lines] == [42, 42, 16]
 
 
-@pytest.mark.parametrize("is_edited", [False, True])
-def test_picture_has_all_lines_above_its_panel(is_edited):
-    shown = figure(LONG, [LONG])
-    if is_edited:
-        shown.update_yaxes(range=[0, 2])
-    drawn = Picture(shown.svg())
+def test_picture_has_all_lines_above_its_panel():
+    drawn = Picture(figure(LONG, [LONG]).svg())
     top = float(drawn.panels[0].get("y"))
     above = [text for text in drawn.root.findall("{*}text") if float(text.get("y")) < top]
     assert " ".join(text.text for text in above) == f"{LONG} Topic {LONG}"

@@ -1,7 +1,4 @@
-"""Every mark on every scale, read back from the picture, from the report and from plotly.
-
-`edited` draws the picture from plotly's format, as for a figure that a user has changed.
-"""
+"""Every mark on every scale, read back from the picture, from the report and from plotly."""
 
 from dataclasses import replace
 
@@ -28,24 +25,11 @@ from foundation_lab.charts.drawing.marks import (
     vertical_rule,
 )
 from foundation_lab.charts.palette import BLUE, RED, translucent
-from foundation_lab.charts.plotly.reading import from_plotly
 from foundation_lab.charts.plotly.writing import to_plotly
 from tests.reporting.drawn import InReport, Picture, assert_near, box
 
 
-def without_none(attributes):
-    if isinstance(attributes, dict):
-        return {key: without_none(each) for key, each in attributes.items() if each is not None}
-    return (
-        [without_none(each) for each in attributes] if isinstance(attributes, list) else attributes
-    )
-
-
-def edited(chart):
-    return Picture(from_plotly(*map(without_none, to_plotly(chart))))
-
-
-@pytest.fixture(params=[Picture, InReport, edited])
+@pytest.fixture(params=[Picture, InReport])
 def draw(request):
     return request.param
 

@@ -1,6 +1,8 @@
 """A user's own sections of a report. Seed 3."""
 
 import base64
+import copy
+import json
 from dataclasses import replace
 from typing import NamedTuple
 
@@ -37,7 +39,7 @@ def cells(page):
 
 def test_sections_follow_the_verdict_in_the_given_order(run, tmp_path):
     table = lab.percentiles(run, by="service", q=0.9)
-    figure = charts.plot(table).update_layout(title_text="My own figure")
+    figure = charts.plot(table, title="My own figure")
     own = ["## Advice\nBuy **three** more.", table, "## Picture", figure, views.explore(run)]
     page = write_report(run, tmp_path / "r.html", sections=own).read_text(encoding="utf-8")
     marks = ['id="answer"', ">Advice</h2>", "<strong>three</strong>", ">p90<", ">Picture</h2>"]
@@ -126,11 +128,21 @@ def test_figure_of_matplotlib_becomes_an_image():
     assert shown(axes).img["src"].startswith("data:image/png;base64,iVBOR")
 
 
-def test_only_a_figure_that_we_cannot_draw_brings_the_script_of_plotly():
-    line, pie = page_of(go.Figure(go.Scatter(y=[1, 2]))), page_of(go.Figure(go.Pie(values=[1])))
-    assert "<svg" in line.html
-    assert '"type":"pie"' in pie.html
-    assert ["plotly.min.js" in each.scripts for each in (line, pie)] == [False, True]
+def given_to_plotly(figure):
+    return json.loads(shown(figure).select_one(".plotly-figure > script").string)
+
+
+def test_only_an_unedited_figure_of_ours_does_without_the_script_of_plotly(run):
+    ours = charts.latency(run)
+    figures = [ours, copy.deepcopy(ours), copy.deepcopy(ours).add_vline(x=1), go.Figure(go.Bar())]
+    needs = ["plotly.min.js" in page_of(each).scripts for each in figures]
+    assert needs == [False, False, True, True]
+
+
+def test_plotly_gets_every_attribute_and_frame_but_no_secret():
+    bars = go.Bar(x=["</script><!--", "redis://:s3cret@cache"], y=[7, 3])
+    figure = go.Figure(bars, {"barnorm": "percent"}, [go.Frame(data=[go.Bar(y=[1, 9])])])
+    assert given_to_plotly(figure) == json.loads(figure.to_json().replace("s3cret", "***"))
 
 
 def test_object_that_needs_a_script_is_reported():
@@ -175,17 +187,11 @@ def test_captions_do_not_address_the_programmer():
     assert "frame itself" not in text
 
 
-def test_chart_for_webgl_is_drawn_like_any_other():
-    points = {"x": [1, 2, 3], "y": [4, 6, 5], "mode": "markers"}
-    page = shown(go.Figure(go.Scattergl(points)))
-    assert page.select("svg")
-    assert page == shown(go.Figure(go.Scatter(points)))
+def test_chart_for_webgl_is_drawn_as_svg_in_all_its_frames():
+    def animation(trace):
+        return go.Figure(trace(y=[4, 6], marker_color=[1, 2]), frames=[{"data": [trace(y=[1])]}])
 
-
-def test_chart_for_webgl_with_a_colour_for_each_point_is_left_to_plotly_as_svg():
-    page = str(shown(go.Figure(go.Scattergl(y=[4, 6], marker_color=[1, 2]))))
-    assert '"color":[1,2]' in page
-    assert '"y":[4,6],"type":"scatter"' in page
+    assert given_to_plotly(animation(go.Scattergl)) == given_to_plotly(animation(go.Scatter))
 
 
 @pytest.mark.parametrize("trace", [go.Scatter3d(), go.Choropleth()], ids=lambda each: each.type)

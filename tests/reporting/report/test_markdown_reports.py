@@ -66,7 +66,7 @@ def test_sections_keep_their_markdown_but_not_their_html(report):
     assert [each.text.strip() for each in page.select("code")] == ["<i>", "<open>", "{'<u>'}"]
     assert page.a["href"] == "https://a.test"
     assert table_rows(page) == [["x|y", "0.333333"], ["*z*"]]
-    assert page.text.count("Figure omitted. Save the report as .html or .pdf to include it.") == 2
+    assert page.text.count("Figure “Figure” omitted. Save the report as .html or .pdf") == 2
 
 
 @pytest.mark.parametrize("line_end", [b"\n", b"\r\n"])
