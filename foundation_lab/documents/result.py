@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 from foundation_lab._interface.suggestions import explains_keywords, unknown_attribute
 from foundation_lab.documents import html, text
-from foundation_lab.documents.blocks import Figure, Section
+from foundation_lab.documents.blocks import Figure, KeyFigures, Section
 from foundation_lab.prose import sentence, sentences
 
 if TYPE_CHECKING:
@@ -122,6 +122,13 @@ class Result:
         return self._blocks()
 
     def _report(self) -> Sequence[Section]:
-        """Return the sections of its own report. An author's sections follow the first."""
-        chart = Figure(partial(self._chart))
-        return [Section("", self._blocks(), anchor="answer"), Section("", [chart], anchor="chart")]
+        """Return the sections of its own report. An author's sections follow the first.
+
+        A report has the chart after the key figures, even if the result shows none in a notebook.
+        """
+        blocks = list(self._blocks())
+        if not any(isinstance(block, Figure) for block in blocks):
+            ends = (at + 1 for at, block in enumerate(blocks) if isinstance(block, KeyFigures))
+            chart = Section("", [Figure(partial(self._chart))], anchor="chart")
+            blocks.insert(next(ends, len(blocks)), chart)
+        return [Section("", blocks, anchor="answer")]
