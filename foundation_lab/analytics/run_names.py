@@ -28,19 +28,27 @@ FEW_RESOURCES: Final = 8
 """With more resources, having a queue is too common to deserve a colour."""
 
 
-def context_of(run: Events) -> Context:
+def context_of(run: Events, *, with_resources: bool = True) -> Context:
     """Return a line such as ``slow_payments · seed 7 · 100 s simulated · 1 fault``."""
+    names = names_in(run, with_resources=with_resources)
+    return Context(overview.name_of(run.facts), facts_of(run), names)
+
+
+def facts_of(run: Events) -> list[str]:
+    """Return the parts of that line after the name."""
     facts = run.facts
     if facts.is_simulated:
         faults = len(fault_spans(run))
         about = [f"seed {facts.seed}", simulated(run)]
+        if facts.warm_up:
+            about.append(f"warm-up until {formatter_of(run).time(facts.warm_up)}")
         about.append(count_text(faults, "fault") if faults else "no faults")
         about += overview.fault_changes_text(facts)
     else:
         about = [overview.period_text(facts), overview.sample_text(facts) or ""]
     if facts.status != "complete":
         about.append(facts.status)
-    return Context(overview.name_of(facts), about, names_in(run))
+    return about
 
 
 def simulated(run: Events) -> str:

@@ -71,7 +71,8 @@ def fault_card(
     violations: Sequence[Violation] = (),
 ) -> Card:
     """Return the card for the `fault_rows` of the given findings. Violations lead it."""
-    write, context, figures = formatter_of(run), context_of(run), violation_figures(violations)
+    write, figures = formatter_of(run), violation_figures(violations)
+    context = context_of(run, with_resources=False)
     lines = [wording.on_violation(each, write) for each in violations]
     if not rows:
         headline, *lines = lines or [wording.without_work(findings, write)]
