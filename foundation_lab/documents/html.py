@@ -184,7 +184,7 @@ class _Writer:
             return f"<details{anchor}>{summary}{content}</details>"
         tag = "section" if is_outermost else "div"
         look = self._look((self._is_page and section.tone) or "section")
-        heading = self._heading(section.title, is_main=is_outermost)
+        heading = self._heading(section.title, section.subtitle, is_main=is_outermost)
         return f"<{tag}{anchor}{look}>{heading}{content}</{tag}>\n"
 
     def _figure(self, figure: Figure) -> str:

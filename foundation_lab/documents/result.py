@@ -89,7 +89,7 @@ class Result:
         *,
         sections: object = (),
         title: str | None = None,
-        appendix: bool = True,  # noqa: ARG002  (only the report on a run has one)
+        appendix: bool = True,
         numbers: bool = True,
     ) -> Path:
         """Write the result to an HTML, PDF, Excel or Markdown file. See `lab.report`."""
@@ -99,6 +99,8 @@ class Result:
         own = sections_of(sections)
         with reserved_report(path) as output:
             answer, *evidence = self._report()
+            if not appendix:
+                evidence = [each for each in evidence if each.anchor != "appendix"]
             document = Document(self._title if title is None else title, [answer, *own, *evidence])
             write(document, output, numbers=numbers)
         return output.path
