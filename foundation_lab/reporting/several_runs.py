@@ -1,4 +1,4 @@
-"""The report on a dict of runs: their metrics side by side, and how each differs from the first."""
+"""The report on a dict of runs: their comparison with the first, and their metrics side by side."""
 
 from __future__ import annotations
 
@@ -7,20 +7,22 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 from foundation_lab.analytics.analyses.api import percentiles
-from foundation_lab.analytics.changes.comparison import changes_between
-from foundation_lab.analytics.changes.display import metrics_table
+from foundation_lab.analytics.changes import display
+from foundation_lab.analytics.changes.comparison import as_side, changes_among, changes_between
+from foundation_lab.analytics.changes.criteria import Criteria
 from foundation_lab.analytics.changes.redaction import for_pages
+from foundation_lab.analytics.explore.wording.scope import system_of
 from foundation_lab.analytics.judging.run_verdicts import checks_of, verdict_table
-from foundation_lab.analytics.objectives import display
+from foundation_lab.analytics.objectives.display import card_of as objectives_card
 from foundation_lab.analytics.objectives.table import ObjectiveTable, Setting
 from foundation_lab.analytics.overview.api import overview_of_runs
 from foundation_lab.analytics.runs import RUN, key_column, require_runs
-from foundation_lab.documents.blocks import Figure, Section, without_repeats
+from foundation_lab.documents.blocks import Figure, Section
 from foundation_lab.documents.card import Card
 from foundation_lab.documents.cells import Strong, Worded
 from foundation_lab.documents.files import Document
 from foundation_lab.documents.sections.objects import MOST_ROWS
-from foundation_lab.documents.table import Table
+from foundation_lab.documents.table import Column, Table
 from foundation_lab.prose import code, prefixed
 from foundation_lab.recording.missing_data import gaps_in
 from foundation_lab.recording.recording import Recording
@@ -35,6 +37,7 @@ if TYPE_CHECKING:
 
     from foundation_lab.analytics.changes.result import Changes
     from foundation_lab.analytics.explore.result import Analysis
+    from foundation_lab.analytics.overview.result import Overview
     from foundation_lab.charts.drawing.chart import Chart
     from foundation_lab.documents.blocks import Block
 
@@ -49,46 +52,78 @@ def side_by_side(given: Mapping[Any, Any]) -> Document:
     require_runs(given)
     runs = dict(zip(key_column(list(given)), given.values(), strict=True))
     recordings = {name: run for name, run in runs.items() if isinstance(run, Recording)}
-    baseline, metrics, overview = next(iter(runs)), percentiles(given), overview_of_runs(runs)
-    changes, obstacles = _comparisons(runs)
-
-    card = _answer(metrics, changes, list(runs))
-    # The overview has the same figures.
-    table = replace(card.table, is_displayed=overview is None)
-    card = replace(card, table=table, cautions=[*card.cautions, *obstacles])
+    metrics, overview = percentiles(given), overview_of_runs(runs)
+    changes, compared, obstacles = _comparison(runs)
     objectives, all_met = _objectives(recordings)
-    is_trouble = not all_met or any(each.regressions or each.undecided for each in changes.values())
-    answer = [Section("", objectives), Section("", card.blocks())]
-    sections = [Section("", answer, anchor="answer", tone="bad" if is_trouble else "neutral")]
 
-    if overview is None:
-        sections.append(Section("", [Figure(partial(_chart, runs, metrics))], anchor="chart"))
+    cautions = [*obstacles, *objectives.cautions]
+    if changes is None:
+        answer = _uncompared(runs, metrics, overview, objectives, cautions)
     else:
-        sections.append(Section("Overview", overview._blocks(), anchor="overview"))
-    sections += [
-        Section(f"{name} vs {baseline}", each._card.blocks()) for name, each in changes.items()
+        charts = display.main_chart(changes, overview)
+        answer = [*display.answer(changes, *charts, cautions=cautions), _sheet(changes, compared)]
+    is_trouble = not all_met or bool(changes and (changes.regressions or changes.undecided))
+    sections = [
+        Section("", answer, anchor="answer", tone="bad" if is_trouble else "neutral"),
+        Section("", [_whole_runs(metrics, list(runs)), _objectives_sheet(recordings)]),
+        Section("Runs", _origins(recordings)),
     ]
-    tables = {name: metrics_table(each) for name, each in changes.items()}
-    sections.append(Section("Runs", [Table.stacked(RUN, tables, "changes"), *_origins(recordings)]))
-    return Document(f"Runs: {first_few(runs, _NAMED_IN_TITLE)}", without_repeats(sections, set()))
+    title = system_of(runs.values()) or f"Runs: {first_few(runs, _NAMED_IN_TITLE)}"
+    return Document(title, display.with_evidence(sections, overview))
 
 
-def _comparisons(runs: Mapping[Any, Any]) -> tuple[dict[Any, Changes], list[str]]:
-    """Return how each run differs from the first, and a caution for each incomparable one."""
-    (_, baseline), *others = runs.items()
-    changes, obstacles = {}, []
-    for name, run in others:
-        try:
-            changes[name] = for_pages(changes_between(baseline, run))
-        except ValueError as error:
-            obstacles.append(f"{code(name)} was not compared with the first run. {error}")
-    return changes, obstacles
+def _comparison(runs: Mapping[Any, Any]) -> tuple[Changes | None, list[Any], list[str]]:
+    """Return how the runs differ from the first, their names, and a caution on each other run."""
+    (first, baseline), *others = runs.items()
+    obstacles = {}
+    try:
+        return _changes(runs), list(runs)[1:], []
+    except ValueError:  # only a comparison of two can tell which run is the reason
+        for name, run in others:
+            try:
+                changes_between(baseline, run)
+            except ValueError as error:
+                obstacles[name] = f"{code(name)} was not compared with {code(first)}. {error}"
+    rest = {name: run for name, run in runs.items() if name not in obstacles}
+    return _changes(rest), list(rest)[1:], list(obstacles.values())
 
 
-def _answer(metrics: Analysis, changes: Mapping[Any, Changes], names: list[Any]) -> Card:
-    """Return each comparison's headline, and the percentiles in the order of streams and runs."""
-    card, frame = metrics._card, metrics.frame
-    keys = [each.name for each in card.table.columns if each.unit == TEXT and each.name != RUN]
+def _changes(runs: Mapping[Any, Any]) -> Changes | None:
+    if len(runs) == 1:
+        return None
+    sides = {str(name): as_side(run) for name, run in runs.items()}
+    return for_pages(changes_among(sides, None, Criteria())._naming(sides))
+
+
+def _sheet(changes: Changes, compared: list[Any]) -> Table:
+    """Return the values of a comparison, with the key of the later run in each row."""
+    table, keys = display.metrics_table(changes), {str(name): name for name in compared}
+    later = compared * len(table)
+    if changes.settings:
+        later = [keys[setting] for setting in changes.frame["setting"]]
+    columns = [Column(RUN, later, TEXT), *table.without(["setting"]).columns]
+    return replace(table, columns=columns, name="changes", is_displayed=False)
+
+
+def _uncompared(
+    runs: Mapping[Any, Any],
+    metrics: Analysis,
+    overview: Overview | None,
+    objectives: Card,
+    cautions: list[str],
+) -> list[Block]:
+    """Return the answer on a single run, or on runs that have nothing in common."""
+    card = metrics._card
+    headline, *details = filter(None, [objectives.headline, card.headline])
+    card = replace(card, headline=headline, details=details, table=objectives.table)
+    chart = partial(_chart, runs, metrics) if overview is None else overview._chart
+    return replace(card, cautions=[*card.cautions, *cautions]).blocks(Figure(chart))
+
+
+def _whole_runs(metrics: Analysis, names: list[Any]) -> Table:
+    """Return the percentiles, with the runs of each stream adjacent and in their own order."""
+    table, frame = metrics._card.table, metrics.frame
+    keys = [each.name for each in table.columns if each.unit == TEXT and each.name != RUN]
     streams: dict[tuple[Any, ...], list[int]] = {}
     for place, row in enumerate(frame.iter_rows(named=True)):
         streams.setdefault(tuple(row[key] for key in keys), []).append(place)
@@ -97,13 +132,7 @@ def _answer(metrics: Analysis, changes: Mapping[Any, Changes], names: list[Any])
         for places in streams.values()
         for place in sorted(places, key=lambda place: names.index(frame[RUN][place]))
     ]
-    card = replace(card, table=replace(card.table, excerpt=order[:MOST_ROWS]))
-
-    lines = [f"{code(name)} vs {code(names[0])}: {each.headline}" for name, each in changes.items()]
-    if len(lines) == 1:
-        return replace(card, headline=lines[0])
-    footer = [*card.footer, "each comparison is tested on its own" if lines else ""]
-    return replace(card, findings=[*lines, *card.findings], footer=footer)
+    return replace(table, title="Whole runs", excerpt=order[:MOST_ROWS])
 
 
 def _chart(runs: Mapping[Any, Any], metrics: Analysis) -> Chart:
@@ -114,11 +143,11 @@ def _chart(runs: Mapping[Any, Any], metrics: Analysis) -> Chart:
         return metrics._chart()
 
 
-def _objectives(runs: Mapping[Any, Recording]) -> tuple[list[Block], bool]:
+def _objectives(runs: Mapping[Any, Recording]) -> tuple[Card, bool]:
     """Return the verdicts of all runs, if any has objectives, and whether all were met."""
     found = {name: own for name, run in runs.items() if (own := verdict_table(run))}
     if not found:
-        return [], True
+        return Card(""), True
     settings = [Setting(str(name), [checks_of(run)]) for name, run in runs.items()]
     cautions = [
         prefixed(f"{code(name)}: ", text)
@@ -126,11 +155,14 @@ def _objectives(runs: Mapping[Any, Recording]) -> tuple[list[Block], bool]:
         for text in verdicts.card.cautions
         if not text.startswith("no verdict on")  # the table has its own words for these
     ]
-    card = display.card_of(ObjectiveTable(settings))
-    card = replace(card, table=replace(card.table, has_sheet=False), cautions=cautions)
-    tables = {name: verdicts.card.table for name, verdicts in found.items()}
-    blocks = [*card.blocks(), Table.stacked(RUN, tables, "objectives")]
-    return blocks, all(verdicts.all_met for verdicts in found.values())
+    card = objectives_card(ObjectiveTable(settings))
+    table = replace(card.table, title="Objectives", has_sheet=False)
+    return replace(card, table=table, cautions=cautions), all(own.all_met for own in found.values())
+
+
+def _objectives_sheet(runs: Mapping[Any, Recording]) -> Table:
+    tables = {name: own.card.table for name, run in runs.items() if (own := verdict_table(run))}
+    return Table.stacked(RUN, tables, "objectives")
 
 
 def _origins(runs: Mapping[Any, Recording]) -> list[Block]:

@@ -10,8 +10,9 @@ and `criteria` what counts. Comparisons of simulations use:
 - `skipped_steps`, `skip_rule`: tell journeys that leave out a step from those that became faster.
 - `objectives`, `violations`: the verdicts on both sides, and those that changed.
 - `wording`, `panels`: the headline, table and caveats, and the data of the plot.
+- `context`, `figures`, `charts`: what was compared, the key figures, and the lines that show them.
 - `plot`: draws the panels.
-- `display`: arranges them for a notebook and for a report.
+- `display`: arranges all these for a notebook and for a report.
 
 Single runs also have:
 
@@ -23,5 +24,5 @@ The search by request attributes starts in `slices`, and uses:
 - `populations`: combines both sets into one dataframe.
 - `cells`: aggregates the requests by label and time block.
 - `search`, `significance`: find the slices that changed, and test them.
-- `verdict`: describes the result in words.
+- `verdict`: its headline, figures and table.
 """

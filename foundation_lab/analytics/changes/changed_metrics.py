@@ -33,6 +33,7 @@ if TYPE_CHECKING:
     from foundation_lab.analytics.changes.replicates import Contrast
     from foundation_lab.analytics.changes.result import Change
     from foundation_lab.analytics.changes.skipped_steps import Skip
+    from foundation_lab.documents.cells import Tone
     from foundation_lab.recording.dataframes import Backdrop
     from foundation_lab.units.values import Formatter
 
@@ -160,6 +161,11 @@ class Move:
     def went(self, *, up: bool) -> bool:
         """Return whether the metric moved in a direction, whatever unknown work does."""
         return went(*self.values, up=up)
+
+    @property
+    def arrow(self) -> str:
+        """``▲`` if the metric rose or is new, and otherwise ``▼``."""
+        return "▲" if self.went(up=True) or math.isnan(self.values[0]) else "▼"
 
     @property
     def is_harm(self) -> bool | None:
@@ -360,6 +366,17 @@ class Overview:
             if _is_shortened(move, skip)
         }
 
+    def is_overstated(self, move: Move) -> bool:
+        """Return whether a latency only seems better, as slow work failed or skipped a step."""
+        others = (other for other in (*self.biased, *self.shortened) if not other.is_harm)
+        return any((other.row, other.metric) == (move.row, move.metric) for other in others)
+
+    def tone_of(self, move: Move) -> Tone | None:
+        """Return how a significant change counts. One in load is neither good nor bad."""
+        if move.is_harm is None or self.is_overstated(move):
+            return None
+        return "bad" if move.is_harm else "good"
+
     @property
     def leading_skip(self) -> Skip | None:
         """The skipped step for the headline, unless a row of the table shows lost work."""
@@ -377,14 +394,11 @@ class Overview:
         if not (ranked := self.ranked) or ranked[0].is_harm is None:
             return ranked[:1]
         first = ranked[0]
-        overstated = {
-            (move.row, move.metric) for move in (*self.biased, *self.shortened) if not move.is_harm
-        }
         large = [
             move
             for move in self.moves
             if move.row.setting == first.row.setting and move.exceeds_tolerance
-            if (move.row, move.metric) not in overstated
+            if not self.is_overstated(move)
         ]
         if not (first.exceeds_tolerance or self.has_regression or first.is_lost_work):
             if not any(move.is_harm is (not first.is_harm) for move in large):

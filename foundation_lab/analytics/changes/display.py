@@ -3,25 +3,31 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 import polars as pl
 
-from foundation_lab.analytics.changes import wording
+from foundation_lab.analytics.changes import figures, wording
 from foundation_lab.analytics.changes.changed_metrics import METRIC_OF_MEASURE
+from foundation_lab.analytics.changes.charts import charted
 from foundation_lab.analytics.changes.populations import NAMES
 from foundation_lab.analytics.changes.redaction import for_pages
-from foundation_lab.analytics.changes.verdict import verdict
-from foundation_lab.documents.blocks import Figure, Section, without_repeats
+from foundation_lab.analytics.changes.verdict import card_of_search
+from foundation_lab.analytics.overview.chart import method_of, overlays, resources_chart
+from foundation_lab.documents.blocks import Figure, Paragraph, Role, Section, without_repeats
 from foundation_lab.documents.card import Card
-from foundation_lab.documents.cells import Remarked
 from foundation_lab.documents.table import Table
 from foundation_lab.measures.open_figures import with_bounds
-from foundation_lab.prose import Note, Verbatim
+from foundation_lab.units.clock import Clock
+from foundation_lab.units.formatting import SECOND
 from foundation_lab.units.values import COUNT, NUMBER, PER_SECOND, Formatter
 
 if TYPE_CHECKING:
+    from collections.abc import Sequence
+
     from foundation_lab.analytics.changes.result import Changes
+    from foundation_lab.analytics.overview.result import Overview
     from foundation_lab.documents.blocks import Block
 
 _SCHEMA: Final[dict[str, pl.DataType]] = {
@@ -33,57 +39,89 @@ _OF_FINDINGS: Final = {"ratio": NUMBER, "low": NUMBER, "high": NUMBER, "requests
 
 
 def card_of(result: Changes) -> Card:
-    """Return the changes in the metrics of simulations, or else the sentences on real requests."""
+    """Return the changes in the metrics of simulations, or else those that the search found."""
     found = result._displayed
-    if found is None:
-        # Without measures, the verdict already has the notes, which are all the sentences.
-        lines = result.sentences if result.measures else []
-        findings = [line if isinstance(line, Note) else Verbatim(line) for line in lines]
-        hidden = Table(is_displayed=False)
-        return Card(verdict(result), hidden, findings=findings, advisories=result._advisories)
     if not result.measures:
         headline = "The two sides cannot be compared."
-        return Card(headline, cautions=result.cautions, details=result._on_leaders)
-    is_identical = result.replay is not None and not result.replay.differs
-    return Card(
-        wording.headline(found, is_identical=is_identical),
-        wording.table(found),
-        wording.footer(found),
-        result.cautions,
-        [*result._on_leaders, *wording.on_ignored_failures(found.ignored_failures or {})],
-        advisories=result._advisories,
-    )
-
-
-def answer(result: Changes) -> list[Block]:
-    """Return the verdicts on rules and objectives, if there are any, and then the changes."""
-    metrics = result._card
-    if result._objectives is not None:
-        verdicts = result._objectives.card(result.headline)
-    elif result._rules:
-        verdicts = Card(result.headline)
+        card = Card(headline, cautions=result.cautions, details=result._on_leaders)
+    elif found is None:
+        card = card_of_search(result, _formatter(result))
     else:
-        return metrics.blocks()
-    if metrics.headline == verdicts.headline:
-        metrics = replace(metrics, headline="")
-    return [Section("", verdicts.blocks()), Section("", metrics.blocks())]
+        is_identical = result.replay is not None and not result.replay.differs
+        card = Card(
+            wording.headline(found, is_identical=is_identical),
+            wording.table(found),
+            wording.footer(found),
+            result.cautions,
+            [*result._on_leaders, *wording.on_ignored_failures(found.ignored_failures or {})],
+            figures=figures.of_simulations(found),
+        )
+    return replace(card, context=result._context, advisories=result._advisories)
 
 
-def report(result: Changes, *, with_overview: bool) -> list[Section]:
-    """Return the answer without private values, the overview of the runs, and the chart."""
+def answer(result: Changes, *charts: Block, cautions: Sequence[str] = ()) -> list[Block]:
+    """Return the result under one verdict, which is on a rule or an objective if one changed."""
+    card, headline, objectives = result._card, result.headline, result._objectives
+    verdicts = Card(headline) if objectives is None else objectives.card(headline)
+    of_verdicts = figures.of_verdicts(result._rules, objectives.flips if objectives else ())
+    details = [] if card.headline == headline else [_on_metrics(result)]
+    labels = {each.label for each in of_verdicts}
+    card = replace(
+        card,
+        headline=headline,
+        details=[*details, *verdicts.details, *card.details],
+        cautions=list(dict.fromkeys([*card.cautions, *cautions])),
+        figures=[*of_verdicts, *(each for each in card.figures if each.label not in labels)],
+        findings=[*verdicts.findings, *card.findings],
+    )
+    *blocks, method = card.blocks(*charts)
+    if objectives is not None:
+        blocks.insert(blocks.index(card.table), replace(verdicts.table, title="Objectives"))
+    return [*blocks, method]
+
+
+def _on_metrics(result: Changes) -> str:
+    """Return the headline of the metrics, for below one that has said what was changed."""
+    overview = result._overview and replace(result._overview, edits="")
+    return replace(result, _overview=overview)._card.headline
+
+
+def main_chart(result: Changes, overview: Overview | None) -> list[Block]:
+    """Return the runs over each other for each key figure, or else the comparison's own plot."""
+    if not result.measures:
+        return []
+    found = result._displayed
+    if overview is None or found is None or not (lines := charted(found, overview._runs)):
+        return [Figure(result._chart)]
+    runs = overview._runs
+    return [Figure(partial(overlays, runs, lines)), Paragraph(method_of(runs), Role.METHOD)]
+
+
+def report(result: Changes, overview: Overview | None) -> list[Section]:
+    """Return the answer without private values, and then the evidence of the runs' overview."""
     result = for_pages(result)
+    sheets = [replace(metrics_table(result), is_displayed=False), _findings_table(result)]
+    blocks = [*sheets, *answer(result, *main_chart(result, overview))]
     is_trouble = bool(result.regressions or result.undecided)
-    stated: set[str] = set()
-    metrics = metrics_table(result)
-    sheets = [replace(metrics, is_displayed=False), _findings_table(result)]
-    blocks = [*sheets, *without_repeats(answer(result), stated)]
-    sections = [Section("", blocks, anchor="answer", tone="bad" if is_trouble else "neutral")]
-    if with_overview and result._of_runs and (overview := result._of_runs.measured()):
-        blocks = without_repeats(overview._blocks(), stated)
-        sections.append(Section("Overview", blocks, anchor="overview"))
-    # The answer on real requests has no table, so Markdown shows one in place of the chart.
-    fallback = [_for_reading(metrics)] if result._overview is None else []
-    return [*sections, Section("", [Figure(result._chart, fallback)], anchor="chart")]
+    section = Section("", blocks, anchor="answer", tone="bad" if is_trouble else "neutral")
+    return with_evidence([section], overview)
+
+
+def with_evidence(sections: Sequence[Section], overview: Overview | None) -> list[Section]:
+    """Append the resources of some runs, and an appendix with all else of their overview."""
+    if overview is None:
+        return list(sections)
+    runs, stated = overview._runs, set[str]()
+    without_repeats(sections, stated)
+    resources = [Figure(partial(resources_chart, runs))]
+    rest = Section("", without_repeats(overview._blocks(), stated), anchor="overview")
+    return [
+        *sections,
+        Section(
+            "Resources", resources, subtitle=f"{runs.every[0].label} in grey", anchor="resources"
+        ),
+        Section("Appendix: the other charts and tables", [rest], anchor="appendix", is_folded=True),
+    ]
 
 
 def metrics_frame(result: Changes) -> pl.DataFrame:
@@ -117,16 +155,6 @@ def _frame(rows: list[Any]) -> pl.DataFrame:
     return with_bounds(frame, sides)
 
 
-def _for_reading(metrics: Table) -> Table:
-    """Return the `metrics_table` with significant values in bold, instead of a column for that."""
-    columns = {column.name: column for column in metrics.columns}
-    after, is_significant = columns["after"], columns.pop("significant").values
-    marked = zip(after.values, is_significant, strict=True)
-    values = [Remarked(value, "", is_strong=bool(mark)) for value, mark in marked]
-    columns["after"] = replace(after, values=values)
-    return replace(metrics, columns=list(columns.values()), has_sheet=False)
-
-
 def _findings_table(result: Changes) -> Table:
     frame = result.table.with_columns(pl.col("same_as").list.join(" or "))
     by_row = [one._unit if one._verdict else _unit(one.measure) for one in result.findings]
@@ -149,4 +177,5 @@ def _unit(measure: str) -> str:
 def _formatter(result: Changes) -> Formatter:
     if result._overview is not None:
         return result._overview.write
-    return Formatter(in_model_time=any(change.in_model_time for change in result.overall))
+    # With a unit on its clock, a formatter writes a low rate per hour or per day.
+    return Formatter(Clock(unit=SECOND), any(change.in_model_time for change in result.overall))

@@ -9,6 +9,7 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.analytics.changes.changed_metrics import Move
+from foundation_lab.analytics.changes.figures import usual_moves
 from foundation_lab.analytics.changes.populations import NAMES
 from foundation_lab.analytics.changes.ranking import FAILURES
 from foundation_lab.analytics.changes.wording import panel_title, unit_of
@@ -23,6 +24,8 @@ if TYPE_CHECKING:
     from foundation_lab.analytics.changes.replicates import Contrast
 
 _DRAWN_AS: Final = {"stuck": "in_flight", "unfinished": "in_flight"}
+
+_IF_UNCHANGED: Final = (*KEY_PERCENTILES, "error_rate")
 
 _BAND: Final = 0.95
 
@@ -57,13 +60,8 @@ def panels_of(found: Overview, course_of: Callable[[Contrast, str], pl.DataFrame
         largest.setdefault((move.row.setting, move.row.noun, move.topic, move.is_harm), move)
     moves = [*found.leading, *(move for move in largest.values() if move not in found.leading)]
     if not (moves or found.slices):
-        rows = [found.doubts[0].row] if found.is_inconclusive else found.rows[:1]
-        moves = [
-            Move(row, metric)
-            for row in rows
-            for metric in (*KEY_PERCENTILES, "error_rate")
-            if row.has_outcomes or metric != "error_rate"
-        ]
+        usual = (move for move in usual_moves(found) if move.metric in _IF_UNCHANGED)
+        moves = sorted(usual, key=lambda move: _IF_UNCHANGED.index(move.metric))
     context = _behind_failures(found, moves)
     panels = []
     for move in (*moves, *context):

@@ -14,7 +14,7 @@ from foundation_lab.analytics.changes.skip_rule import skip_clause
 from foundation_lab.analytics.explore.subjects import Label
 from foundation_lab.analytics.explore.wording import phrases
 from foundation_lab.analytics.explore.wording.unfinished import Leftover, on_cut_off_work
-from foundation_lab.documents.cells import Change, Remarked
+from foundation_lab.documents.cells import Change, Remarked, movement
 from foundation_lab.documents.table import Column, Table
 from foundation_lab.measures.metrics import UNITS
 from foundation_lab.prose import Note, code, plain, sentence
@@ -25,9 +25,10 @@ from foundation_lab.units.values import COUNT, NUMBER, SHARE, TEXT
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
-    from foundation_lab.analytics.changes.changed_metrics import Cell, Overview, Row
+    from foundation_lab.analytics.changes.changed_metrics import Overview, Row
     from foundation_lab.analytics.changes.skipped_steps import Skip
     from foundation_lab.analytics.changes.steps import Step
+    from foundation_lab.documents.cells import Tone
     from foundation_lab.units.values import Formatter
 
 _MOST_ROWS: Final = 30
@@ -91,9 +92,7 @@ def harm_in(found: Overview, setting: str) -> str:
 def clause(move: Move, write: Formatter, *, is_named: bool = True) -> str:
     """Return a clause such as "`web` p99 latency rose from 95 ms to 12.6 s"."""
     row, (before, after), unit = move.row, move.values, unit_of(move.metric)
-    name = phrases.metric_name(move.metric, "" if row.noun == "value" else row.quantity)
-    if move.metric in _OTHERS:
-        name = f"stuck {plural(row.noun)}" if move.metric == "stuck" else _OTHERS[move.metric][0]
+    name = name_of_metric(move)
     if row.presence and move.metric in {"throughput", "rate"}:
         value = write.value(max(before, after), unit)
         return f"{code(row.name)} is {row.presence} ({name} {'was ' * (before > after)}{value})"
@@ -107,9 +106,19 @@ def clause(move: Move, write: Formatter, *, is_named: bool = True) -> str:
     return f"{code(row.name) if is_named else 'its'} {name} {change}{period}"
 
 
+def name_of_metric(move: Move) -> str:
+    """Return words such as ``p99 latency`` or ``stuck requests``."""
+    row = move.row
+    if move.metric == "stuck":
+        return f"stuck {plural(row.noun)}"
+    if move.metric in _OTHERS:
+        return _OTHERS[move.metric][0]
+    return phrases.metric_name(move.metric, "" if row.noun == "value" else row.quantity)
+
+
 def panel_title(move: Move, write: Formatter) -> str:
     """Return the `clause` for the curve that shows a move."""
-    return plain(_with_setting(move.row.setting, clause(move, write)))
+    return plain(with_setting(move.row.setting, clause(move, write)))
 
 
 def table(found: Overview) -> Table:
@@ -122,19 +131,49 @@ def table(found: Overview) -> Table:
     columns = [Column("stream", names, TEXT)]
     if any(row.setting for row in found.rows):
         columns.insert(0, Column("setting", [row.setting for row in cells], TEXT))
+    significant = {(move.row, move.metric): move for move in reversed(found.significant)}
+    undecided = {(move.row, move.metric) for move in found.doubts} - significant.keys()
+
+    def cell(row: Row, metric: str) -> Change | Remarked | str:
+        if (move := significant.get((row, metric))) is not None:
+            return cell_of(move, found.tone_of(move), is_significant=True)
+        if metric not in cells[row]:
+            return ""
+        return cell_of(Move(row, metric), is_undecided=(row, metric) in undecided)
+
     for metric in found.table_metrics:
-        values = [_change(own.get(metric)) for own in cells.values()]
         label = _OTHERS[metric][0] if metric in _OTHERS else phrases.column_label(metric)
-        columns.append(Column(metric, values, unit_of(metric), label))
-    excerpt = [place for place, row in enumerate(cells) if row in shown]
-    return Table(columns, found.write, excerpt=excerpt, selection="the main ones", has_sheet=False)
+        columns.append(Column(metric, [cell(row, metric) for row in cells], unit_of(metric), label))
+    has_undecided = any(metric in shown.get(row, ()) for row, metric in undecided)
+    return Table(
+        columns,
+        found.write,
+        title="Changes",
+        subtitle=legend(has_significant=bool(significant), has_undecided=has_undecided),
+        excerpt=[place for place, row in enumerate(cells) if row in shown],
+        selection="the main ones",
+        has_sheet=False,
+    )
 
 
-def _change(cell: Cell | None) -> Change | Remarked | str:
-    if cell is None:
-        return ""
-    change = Change(cell.before, cell.after)
-    return Remarked(change, "*", is_strong=True) if cell.is_significant else change
+def cell_of(
+    move: Move,
+    tone: Tone | None = None,
+    *,
+    is_significant: bool = False,
+    is_undecided: bool = False,
+) -> Change | Remarked:
+    """Return both values of a metric. Each significant change has an arrow, also without a tone."""
+    change = Change(*move.values, is_significant, tone)
+    if is_significant and not (tone and movement(*move.values, unit_of(move.metric))):
+        return Remarked(change, f" {move.arrow}", is_strong=True)
+    return Remarked(change, " ?") if is_undecided else change
+
+
+def legend(*, has_significant: bool, has_undecided: bool) -> str:
+    """Return the subtitle of a table of changes."""
+    marks = ["▲▼ mark significant ones" * has_significant, "? marks undecided ones" * has_undecided]
+    return "; ".join(filter(None, ["before → after", *marks]))
 
 
 def period_suffix(row: Row, write: Formatter) -> str:
@@ -143,13 +182,11 @@ def period_suffix(row: Row, write: Formatter) -> str:
 
 
 def footer(found: Overview) -> list[str]:
-    """Return the legend of the table and the scope of the comparison."""
+    """Return the clauses on the method."""
     has_failures = any(count > 0 for row in found.rows for count in row.values["failed"])
     return [
-        "before → after" + "; * marks a significant change" * bool(found.moves),
-        found.scope,
         *(row.thresholds.scope for row in found.rows[:1]),
-        "tests are paired by seed" * found.has_seeds,
+        "tests of changes are paired by seed" * found.has_seeds,
         "latency and throughput exclude failures" * has_failures,
         *phrases.on_durations(Label((row.name,), quantity=row.quantity) for row in found.rows),
         "times are in the model's unit" * found.write.in_model_time,
@@ -174,7 +211,7 @@ def on_leaders(step: Step) -> tuple[str, ...]:
     if not (old and new and any(old + new)):
         return ()
     means = " → ".join(number_text(sum(side) / len(side)) for side in (old, new))
-    return (_with_setting(step.setting, f"elected leaders{' per run' * (len(new) > 1)}: {means}"),)
+    return (with_setting(step.setting, f"elected leaders{' per run' * (len(new) > 1)}: {means}"),)
 
 
 def cautions(found: Overview) -> list[str]:
@@ -183,14 +220,14 @@ def cautions(found: Overview) -> list[str]:
     for move in found.biased[:1]:
         reason = "includes work that failed before" if move.is_harm else "excludes the new failures"
         text = f"{clause(move, found.write)}, but that {reason}"
-        notes.append(_with_setting(move.row.setting, text))
+        notes.append(with_setting(move.row.setting, text))
     for move, skip in list(found.shortened.items())[:1]:
         text = f"{clause(move, found.write)}, but {_on_skip(skip)}"
-        notes.append(_with_setting(skip.setting, text))
+        notes.append(with_setting(skip.setting, text))
     for move in found.doubts[:1]:
         advice = "run more seeds" if found.has_seeds else "compare several seeds with `lab.sweep`"
         is_headline = move in found.leading if found.moves else found.is_inconclusive
-        doubt = "" if is_headline else _with_setting(move.row.setting, _doubt(move, found.write))
+        doubt = "" if is_headline else with_setting(move.row.setting, _doubt(move, found.write))
         notes.append(Note(doubt, f"to decide, {advice}"))
     if names := dict.fromkeys(code(row.name) for row in found.overloaded):
         notes.append(f"a run ended with a backlog in {first_few(names, 3)}")
@@ -226,7 +263,8 @@ def _on_skip(skip: Skip) -> str:
     return skip_clause(skip.step, skip.share, skip.share, skip.client)
 
 
-def _with_setting(setting: str, text: str) -> str:
+def with_setting(setting: str, text: str) -> str:
+    """Begin a clause with the setting that it is about, if there are several."""
     return phrases.with_variant(phrase_for(setting), text)
 
 
