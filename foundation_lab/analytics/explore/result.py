@@ -6,7 +6,6 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, NamedTuple
 
-from foundation_lab.documents.blocks import Figure, Section
 from foundation_lab.documents.result import Result
 
 if TYPE_CHECKING:
@@ -87,9 +86,6 @@ class Analysis(Result):
     @property
     def _title(self) -> str:
         return self._plot.title
-
-    def _report(self) -> list[Section]:
-        return [Section("", self._card.blocks(Figure(self._chart)), anchor="answer")]
 
     def _chart(self, series: str | Sequence[str] = (), column: str | None = None) -> Chart:
         from foundation_lab.analytics.explore.plot import analysis_chart  # noqa: PLC0415

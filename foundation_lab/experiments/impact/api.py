@@ -17,6 +17,7 @@ from foundation_lab.analytics.fault_effects.counterfactual import (
 )
 from foundation_lab.analytics.fault_effects.episodes import Episode
 from foundation_lab.analytics.objectives.error_budget import splits_of
+from foundation_lab.analytics.objectives.verdicts import label_of
 from foundation_lab.analytics.streams.marking import USUAL, Thresholds
 from foundation_lab.errors import DoubtfulUserWarning, warn
 from foundation_lab.experiments.impact.counterfactuals import (
@@ -35,6 +36,7 @@ from foundation_lab.experiments.models.source import (
 )
 from foundation_lab.experiments.rerun_progress import RerunProgress
 from foundation_lab.output.reservation import expanded, whole_or_interrupted
+from foundation_lab.prose import plain
 from foundation_lab.recording.inputs import opened
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.work.kinds import DERIVED, work_named
@@ -167,7 +169,12 @@ def _measured(run: Recording, work: str | None = None, thresholds: Thresholds = 
         caution = _NOT_DETERMINISTIC
     splits = splits_of(run, measured.faults, without_any, counterfactuals)
     found = Impact(run, effects, episodes, caution, _splits=splits, _violations=violations)
-    return replace(found, _new_misses=without_any.kept_objectives)
+    misses = violations_of(measured.faults, without_any, counterfactuals, partial(_kept, run))
+    return replace(found, _new_misses=without_any.kept_objectives, _causes_of_misses=misses)
+
+
+def _kept(run: Recording, rerun: Counterfactual) -> list[str]:
+    return [f"the objective {plain(label_of(each, run.clock))}" for each in rerun.kept_objectives]
 
 
 def _recording_of(given: Any) -> Recording:

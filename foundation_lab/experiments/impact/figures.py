@@ -9,6 +9,7 @@ from collections import defaultdict
 from typing import TYPE_CHECKING, Final
 
 from foundation_lab.analytics.explore.wording.phrases import column_label
+from foundation_lab.analytics.objectives.verdicts import label_of
 from foundation_lab.analytics.streams.end_to_end import is_derived
 from foundation_lab.documents.blocks import KeyFigure
 from foundation_lab.documents.cells import movement
@@ -24,7 +25,9 @@ if TYPE_CHECKING:
 
     from foundation_lab.analytics.fault_effects.counterfactual import Finding
     from foundation_lab.analytics.fault_effects.fault_table import FaultRow
+    from foundation_lab.analytics.objectives.verdicts import Verdict
     from foundation_lab.experiments.impact.violations import Violation
+    from foundation_lab.units.clock import Clock
     from foundation_lab.units.values import Formatter
 
 _MOST_NAMED: Final = 2
@@ -36,6 +39,12 @@ def violation_figures(violations: Sequence[Violation]) -> list[KeyFigure]:
     if not violations:
         return []
     return [KeyFigure("rules violated", f"{len(violations):,}", "none without faults", "bad")]
+
+
+def miss_figure(verdict: Verdict, clock: Clock) -> KeyFigure:
+    """Return the value of an objective that is missed only with the faults."""
+    label = label_of(verdict, clock)
+    return KeyFigure(label, verdict.observed_text, "met without faults", "bad", "✗ missed,")
 
 
 def fault_figures(

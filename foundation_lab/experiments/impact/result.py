@@ -19,10 +19,11 @@ from foundation_lab.analytics.judging.run_verdicts import budget_table
 from foundation_lab.analytics.objectives.error_budget import Split
 from foundation_lab.analytics.objectives.verdicts import Verdict
 from foundation_lab.analytics.run_tables.frames import frame_of_table
-from foundation_lab.documents.blocks import Figure, Section
+from foundation_lab.documents.blocks import Figure
 from foundation_lab.documents.card import Card
 from foundation_lab.documents.result import Result
 from foundation_lab.experiments.impact.culprits import Culprits
+from foundation_lab.experiments.impact.figures import miss_figure
 from foundation_lab.experiments.impact.table import (
     fault_card,
     fault_frame,
@@ -32,6 +33,7 @@ from foundation_lab.experiments.impact.table import (
 from foundation_lab.experiments.impact.violations import (
     Violation,
     rules_violated_by,
+    with_misses,
     with_violations,
 )
 from foundation_lab.experiments.impact.wording import on_new_miss
@@ -88,6 +90,7 @@ class Impact(Result):
     _splits: dict[Verdict, Split] = field(default_factory=dict, kw_only=True)
     _violations: tuple[Violation, ...] = field(default=(), kw_only=True)
     _new_misses: tuple[Verdict, ...] = field(default=(), kw_only=True)
+    _causes_of_misses: tuple[Violation, ...] = field(default=(), kw_only=True)
 
     @property
     def table(self) -> pl.DataFrame:
@@ -109,7 +112,8 @@ class Impact(Result):
           ``unknown`` or ``no harm``.
         - `compared_with`: ``no faults``, or ``other faults`` in the rows that isolate the
           contribution of each overlapping fault.
-        - `violates`: the invariants that hold in a rerun without the fault, but not with it.
+        - `violates`: the invariants that hold in a rerun without the fault, but not with it. A row
+          without other harm also names such objectives.
         """
         return fault_frame(self._rows)
 
@@ -167,7 +171,7 @@ class Impact(Result):
     @property
     def _rows(self) -> list[FaultRow]:
         joint = [with_recovery_of(own, row) for row, own in self._attributed]
-        return with_violations([*joint, *self._added_rows], self._violations)
+        return self._with_verdicts([*joint, *self._added_rows])
 
     @cached_property
     def _added(self) -> list[tuple[Episode, list[FaultRow]]]:
@@ -190,14 +194,19 @@ class Impact(Result):
         rows.sort(key=lambda row: order[row.faults])
         known = {(row.faults, row.stream) for row in rows}
         rows += [row for row in self._added_rows if (row.faults, row.stream) not in known]
-        return with_violations(rows, self._violations)
+        return self._with_verdicts(rows)
+
+    def _with_verdicts(self, rows: list[FaultRow]) -> list[FaultRow]:
+        return with_misses(with_violations(rows, self._violations), self._causes_of_misses)
 
     @cached_property
     def _card(self) -> Card:
         card = fault_card(self.recording, self.episodes, self._shown_rows, self._violations)
         is_harmless = not (self._violations or any(row.is_harmed for row in self._shown_rows))
         if is_harmless and self._new_misses:  # a change can be small, and yet cross a limit
-            card = replace(card, headline=on_new_miss(self._new_misses[0], self.recording.clock))
+            miss, clock = self._new_misses[0], self.recording.clock
+            figures = [miss_figure(miss, clock), *card.figures]
+            card = replace(card, headline=on_new_miss(miss, clock), figures=figures)
         reactions = reaction_lines(self.episodes, formatter_of(self.recording))
         of_run = [*cautions_on_run(self.recording.facts), *cautions_on_failures(self.recording)]
         on_drain = advice_on(self.recording)
@@ -213,9 +222,6 @@ class Impact(Result):
         charts = [Figure(self._chart)] if self._effects else []
         sheet = fault_sheet(self.recording, self._rows, "fault impact")
         return [*self._card.blocks(*charts), sheet]
-
-    def _report(self) -> list[Section]:
-        return [Section("", self._blocks(), anchor="answer")]
 
     def _chart(self) -> Chart:
         from foundation_lab.experiments.impact.chart import impact_chart  # noqa: PLC0415  (slow to load)

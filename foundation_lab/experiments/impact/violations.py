@@ -1,12 +1,16 @@
-"""The rules that a run violates only because of its faults. They outrank any other harm."""
+"""The rules and objectives that a run breaks only because of its faults.
+
+A violated rule outranks any other harm.
+"""
 
 from __future__ import annotations
 
 from dataclasses import replace
+from operator import attrgetter
 from typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Callable, Sequence
 
     from foundation_lab.analytics.fault_effects.counterfactual import Counterfactual
     from foundation_lab.analytics.fault_effects.episodes import Occurrence
@@ -32,12 +36,16 @@ def violations_of(
     faults: Sequence[Occurrence],
     without_any: Counterfactual,
     without_each: Sequence[Counterfactual] = (),
+    kept: Callable[[Counterfactual], Sequence[str]] = attrgetter("kept_rules"),
 ) -> tuple[Violation, ...]:
-    """Return the violations that the reruns attribute to faults, those with a known cause first."""
+    """Return the violations that the reruns attribute to faults, those with a known cause first.
+
+    `kept` names what holds in a rerun, but not in the run.
+    """
     reruns = (*without_each, without_any)
     found = []
-    for rule in dict.fromkeys(rule for rerun in reruns for rule in rerun.kept_rules):
-        keeping = [rerun for rerun in without_each if rule in rerun.kept_rules]
+    for rule in dict.fromkeys(rule for rerun in reruns for rule in kept(rerun)):
+        keeping = [rerun for rerun in without_each if rule in kept(rerun)]
         plans = {plan for rerun in keeping for plan in rerun.left_out}
         needed = tuple(fault for fault in faults if fault.plan in plans)
         found.append(Violation(rule, needed or tuple(faults), len(keeping)))
@@ -65,3 +73,21 @@ def with_violations(rows: Sequence[FaultRow], violations: Sequence[Violation]) -
         if rules or row.is_harmed or culprits.isdisjoint(row.faults):
             marked.append(replace(row, violates=tuple(rules), may_violate=has_unknown_cause))
     return sorted(marked, key=lambda row: not row.violates)
+
+
+def with_misses(rows: Sequence[FaultRow], misses: Sequence[Violation]) -> list[FaultRow]:
+    """Return the rows, of which none calls a fault harmless that may have broken an objective.
+
+    A change that is too small to count as harm can still cross a limit.
+    """
+    suspects = {fault for each in misses if each.needed for fault in each.faults}
+    if not any(row.is_harmed for row in rows):  # then nothing else explains a miss
+        suspects |= {fault for each in misses for fault in each.faults}
+    marked = []
+    for row in rows:
+        if row.outcome != "no harm" or suspects.isdisjoint(row.faults):
+            marked.append(row)
+        else:
+            objectives = tuple(rules_violated_by(row.faults, misses))
+            marked.append(replace(row, violates=objectives, may_violate=not objectives))
+    return marked

@@ -13,7 +13,6 @@ from foundation_lab.agents import AgentRegistry, Coordinator, MajorityVote, Netw
 from foundation_lab.analytics.changes import common_period, single_runs
 from foundation_lab.analytics.changes.criteria import Criteria
 from foundation_lab.analytics.changes.result import Change, Changes
-from foundation_lab.analytics.changes.verdict import verdict
 from foundation_lab.analytics.fault_effects.degradation import DEVIATIONS
 from tests.analytics.fault_effects.by_hand import as_ledger, items_with
 
@@ -112,7 +111,7 @@ def test_a_gross_change_of_failures_in_telemetry_is_never_nothing():
     )
     harm, cure = lab.compare(few, many), lab.compare(many, few)
     assert harm.regressions or harm.undecided
-    assert verdict(cure).startswith("Requests failed less often: 12 % failed instead of 64 %.")
+    assert cure.headline.startswith("Requests failed less often: 12 % failed instead of 64 %.")
     assert "No group" not in str(cure)
 
 
@@ -359,7 +358,7 @@ def test_less_work_and_longer_waits_are_regressions(measure, ratio, is_regressio
     ],
 )
 def test_the_verdict_has_room_for_what_matters(result, words):
-    assert words in verdict(result)
+    assert words in result.headline
 
 
 def test_a_cure_has_the_counts_and_the_figures_of_its_own_sides():

@@ -7,11 +7,10 @@ import pytest
 
 from foundation_lab.analytics.changes.redaction import for_pages
 from foundation_lab.analytics.changes.result import Change, Changes
-from foundation_lab.analytics.changes.verdict import verdict
 from foundation_lab.lab import compare
 
-FAILED = "Requests failed more often: 20 % failed instead of 10 %."
-SLOWER = "Requests became slower: the median latency is 200 ms instead of 100 ms."
+FAILED = "`all requests` error rate rose from 10 % to 20 %"
+SLOWER = "`all requests` p50 latency rose from 100 ms to 200 ms"
 
 
 def change(measure="latency", before=0.1, after=0.2, **fields):
@@ -26,38 +25,54 @@ def result(*findings, **fields):
 
 
 @pytest.mark.parametrize(
-    ("finding", "sentence"),
+    ("finding", "clause", "tone"),
     [
-        (change(), SLOWER),
-        (change("errors"), FAILED),
+        (change(), SLOWER, "bad"),
+        (change("errors"), FAILED, "bad"),
         (
             change("tail", after=0.05, slice="the other requests"),
-            "The other requests had fewer slow outliers: 5 % instead of 10 %.",
+            "`the other requests` slow outliers fell from 10 % to 5 %",
+            "good",
         ),
         (
             change("traffic", slice="team = A", conditions={"team": "A"}, noun="vote"),
-            "Votes with team = A became a larger share of the traffic: 20 % instead of 10 %.",
+            "`team = A` traffic share rose from 10 % to 20 %",
+            None,
         ),
-        (change("rate", 1230, 5), "Requests arrived less often: 5/s instead of 1,230/s."),
+        (change("rate", 1230, 5), "`all requests` arrival rate fell from 1,230/s to 5/s", None),
+        (change("rate", 0.01, 0.02), "`all requests` arrival rate rose from 36/h to 72/h", None),
     ],
 )
-def test_verdict_on_each_measure(finding, sentence):
-    assert verdict(result(finding)) == sentence
+def test_verdict_figure_and_cell_agree_on_each_measure(finding, clause, tone):
+    card = result(finding)._card
+    assert card.headline == f"{clause}."
+    (figure,), (row,) = card.figures, card.table.layout().rows
+    before, after = clause.partition(" from ")[2].split(" to ")
+    arrow = "▲" if " rose " in clause else "▼"
+    assert (figure.value, figure.reference, figure.tone) == (after, f"was {before}", tone)
+    assert (figure.mark[0], row[2], row[2].tone) == (arrow, f"{before} → {after} {arrow}", tone)
 
 
-def test_verdict_names_three_findings_and_counts_the_others():
-    three = " ".join([SLOWER] * 3)
-    assert verdict(result(*[change()] * 3)) == three
-    assert verdict(result(*[change()] * 5)) == f"{three} The evidence has 2 further changes."
+def test_verdict_names_one_finding_and_the_table_has_all():
+    card = result(*[change()] * 5, overall=(change(), change("errors", after=0.1, low=0.5)))._card
+    assert card.headline == f"{SLOWER}; 4 other changes."
+    assert [row[1] for row in card.table.layout().rows] == ["p50 latency"] * 5 + ["error rate"]
 
 
 def test_verdict_says_what_may_be_chance():
     errors = (change("errors", low=0.5),)
-    assert verdict(result(undecided=errors, overall=errors)) == (
-        f"{FAILED} That came in a few bursts, so it may be chance."
-    )
-    assert verdict(result(change(), overall=errors)) == f"{SLOWER} {FAILED} That may be chance."
-    assert verdict(result(*errors, overall=errors)) == FAILED
+    undecided = result(undecided=errors, overall=errors)._card
+    assert undecided.headline == f"{FAILED}, but in a few bursts, which may be chance."
+    assert (undecided.figures[0].tone, undecided.table.layout().rows[0][2][-1]) == (None, "?")
+    beside = result(change(), overall=errors)._card
+    assert (beside.headline, beside.details) == (f"{SLOWER}.", [f"{FAILED}, which may be chance"])
+    assert not result(*errors, overall=errors)._card.details
+
+
+def test_a_delay_that_the_median_hides_is_not_shown_as_a_gain():
+    card = result(change(after=0.09, ratio=2))._card
+    assert (card.figures[0].value, card.figures[0].tone) == ("2", "bad")
+    assert card.table.layout().rows[0][2].tone is None
 
 
 @pytest.mark.parametrize(("after", "is_named"), [(0.159, False), (0.161, True)])
@@ -67,16 +82,12 @@ def test_doubtful_failures_are_named_from_half_as_many_more_and_one_percent(afte
     assert found.sentences[1:-1] == [sentence] * is_named
 
 
-def test_verdict_without_findings_gives_the_figures_that_differ():
-    same = change("errors", after=0.10001)
-    assert verdict(result(overall=(same,))) == "Nothing changed clearly."
-    assert verdict(result(overall=(change(low=0.5), same), noun="vote")) == (
-        "Nothing changed clearly: the median latency is 200 ms instead of 100 ms. "
-        "The votes vary as much over time, so this may be chance."
-    )
-    assert verdict(result(measures=(), notes=("Too few.",))) == (
-        "The two sides cannot be compared. Too few."
-    )
+def test_verdict_without_findings_counts_the_work_and_marks_no_figure():
+    card = result(overall=(change(low=0.5),), noun="vote")._card
+    assert card.headline == "No significant change between 1,000 votes before and 900 after."
+    assert [(each.value, each.tone, each.mark) for each in card.figures] == [("200 ms", None, "")]
+    unfit = result(measures=(), notes=("Too few.",))
+    assert str(unfit) == "The two sides cannot be compared.\nCaution: Too few."
 
 
 def test_pages_hide_only_the_values_of_private_columns():

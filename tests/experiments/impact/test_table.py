@@ -10,7 +10,7 @@ from foundation_lab.analytics.fault_effects.episodes import episodes_of
 from foundation_lab.analytics.fault_effects.fault_table import fault_rows
 from foundation_lab.analytics.fault_effects.periods import episodes_within
 from foundation_lab.analytics.fault_effects.reactions import FALLBACKS, OPENINGS, Reaction
-from foundation_lab.documents.cells import Strong
+from foundation_lab.documents.cells import is_strong
 from foundation_lab.experiments.impact import ranking, wording
 from foundation_lab.experiments.impact.table import fault_card, fault_frame
 from foundation_lab.prose import sentences
@@ -60,7 +60,7 @@ def test_a_rerun_shows_a_cause(run, effect):
 def test_one_run_shows_only_a_coincidence_and_says_so(run, effect):
     card = card_of(run, usual=None)
     assert card.headline == f"{effect} the {NAME}."
-    assert "no rerun" in sentences(card.footer)
+    assert wording.WITHOUT_RERUN in card.table.notes
 
 
 def test_a_fault_from_the_start_needs_a_rerun():
@@ -70,12 +70,12 @@ def test_a_fault_from_the_start_needs_a_rerun():
 def test_a_fault_is_named_once_and_only_degraded_metrics_are_bold():
     faults = [fault(50, 100, target=name) for name in "abc"]
     table = card_of(steady(DURING, clients=2), faults, steady(clients=2)).table.layout()
-    assert [isinstance(cell, Strong) for cell in table.rows[0][2:5]] == [False, True, True]
+    assert [is_strong(cell) for cell in table.rows[0][2:5]] == [False, True, True]
     assert table.text().splitlines() == [
-        "  stream  error rate           p50           p99  recovered at",
+        "  stream  error rate             p50             p99  recovered at",
         "a, b and c outage, 50–100 s",
-        "  c0             0 %  500 ms → 5 s  500 ms → 5 s         100 s",
-        "  c1             0 %  500 ms → 5 s  500 ms → 5 s         100 s",
+        "  c0             0 %  500 ms → 5 s ▲  500 ms → 5 s ▲         100 s",
+        "  c1             0 %  500 ms → 5 s ▲  500 ms → 5 s ▲         100 s",
     ]
 
 
@@ -88,7 +88,7 @@ def test_stuck_unfinished_and_missing_work_are_visible():
         steady(late, range(60, 0, -1), waiting=late, failed=range(50, 240))
     ).cautions
     assert "60 `c0` requests" in caution
-    assert card_of(THINNED).table.layout().rows[0][-2] == "1/s → 0/s"
+    assert card_of(THINNED).table.layout().rows[0][-2] == "1/s → 0/s ▼"
     assert not card_of(steady(failed=DURING)).cautions
 
 
@@ -100,7 +100,7 @@ def test_a_long_table_omits_only_repetitions():
         13,
         "disk outage, 270–275 s",
     )
-    assert "1 smaller row for the same faults" in sentences(card.footer)
+    assert "1 smaller row for the same faults" in sentences(card.table.notes)
 
 
 def test_the_frame_has_both_sides_of_each_metric():
@@ -154,9 +154,9 @@ def test_reactions_are_named_only_beside_harm(reaction, text):
     ],
 )
 def test_stray_failures_are_bold_only_if_a_rerun_confirms_them(failed, end, usual, is_bold):
-    table = card_of(steady(failed=failed), (fault(50, end),), usual).table.layout()
-    assert isinstance(table.rows[0][2], Strong) == is_bold
-    assert ("during" in table.headings[0]) == (usual is None)
+    table = card_of(steady(failed=failed), (fault(50, end),), usual).table
+    assert is_strong(table.layout().rows[0][2]) == is_bold
+    assert ("during" in table.subtitle) == (usual is None)
 
 
 def test_headline_skips_a_percentile_that_was_zero():
