@@ -61,7 +61,8 @@ def side_by_side(given: Mapping[Any, Any]) -> Document:
         answer = _uncompared(runs, metrics, overview, objectives, cautions)
     else:
         charts = display.main_chart(changes, overview)
-        answer = [*display.answer(changes, *charts, cautions=cautions), _sheet(changes, compared)]
+        blocks = display.answer(changes, *charts, cautions=cautions)
+        answer = [*map(_without_sheet, blocks), _sheet(changes, compared)]
     is_trouble = not all_met or bool(changes and (changes.regressions or changes.undecided))
     sections = [
         Section("", answer, anchor="answer", tone="bad" if is_trouble else "neutral"),
@@ -93,6 +94,11 @@ def _changes(runs: Mapping[Any, Any]) -> Changes | None:
         return None
     sides = {str(name): as_side(run) for name, run in runs.items()}
     return for_pages(changes_among(sides, None, Criteria())._naming(sides))
+
+
+def _without_sheet(block: Block) -> Block:
+    """Leave a table out of the workbook, whose own sheets have a column for the run."""
+    return replace(block, has_sheet=False) if isinstance(block, Table) else block
 
 
 def _sheet(changes: Changes, compared: list[Any]) -> Table:

@@ -1,5 +1,6 @@
 """A dict of runs is reported side by side, with the first run as the baseline."""
 
+import polars as pl
 import pytest
 from bs4 import BeautifulSoup
 
@@ -18,15 +19,22 @@ def test_a_page_and_its_markdown_have_the_runs_in_their_order(tmp_path):
     runs = {"old": run(), ATTACK: run(0.4), "new": run(0.2)}
     page = page_of(runs, tmp_path)
     rows = table_rows(page)
-    assert [row[0] for row in rows[:3]] == [row[1] for row in rows[3:6]] == list(runs)
-    assert [row[1] for row in rows[:3]] == ["2 of 2", "1 of 2", "2 of 2"]
-    assert [row[7] for row in rows[3:6]] == ["100 ms", "400 ms", "200 ms"]
-    assert [row[-1] for row in rows[-3:]] == [each.digest[:12] for each in runs.values()]
-    assert plain(lab.compare(run(), run(0.2)).headline) in page.select_one("#answer").text
-    assert page.select("#overview svg")
+    assert page.h1.text == "kiosk"
+    assert [row[:2] for row in rows[:3]] == [
+        ["old", "2 of 2"],
+        [ATTACK, "1 of 2"],
+        ["new", "2 of 2"],
+    ]
+    assert [row[0] for row in rows[3:5]] == [ATTACK, "new"]
+    assert [(row[0], row[5]) for row in rows[5:8]] == [
+        *zip(runs, ["100 ms", "400 ms", "200 ms"], strict=True)
+    ]
+    assert [row[-1] for row in rows[8:11]] == [each.digest[:12] for each in runs.values()]
+    assert plain(lab.compare(runs).headline) == page.select_one(".verdict").text
+    assert page.select("#answer svg")
     assert not page.select("img")
     text = lab.report(runs, tmp_path / "r.md").read_text(encoding="utf-8")
-    assert table_rows(rendered(text)) == rows
+    assert table_rows(rendered(text))[5:11] == rows[5:11]
 
 
 @pytest.mark.parametrize(
@@ -51,4 +59,19 @@ def test_a_workbook_has_the_numbers_of_each_run(tmp_path):
 @pytest.mark.parametrize("make", [application, lambda: lab.run(car_wash), request_log])
 def test_other_kinds_of_data_are_reported(make, tmp_path):
     rows = table_rows(page_of({"a": make(), "b": make()}, tmp_path))
-    assert [cell for row in rows[:2] for cell in row if cell in {"a", "b"}] == ["a", "b"]
+    assert [row[0] for row in rows if row[0] in {"a", "b"}][:2] == ["a", "b"]
+
+
+def test_a_run_that_cannot_be_compared_does_not_hide_the_changes_of_another(tmp_path):
+    requests = run().requests
+    votes = requests.with_columns(session_id=pl.lit("s"), protocol=pl.lit("majority_vote"))
+    page = page_of({"old": requests, "votes": votes, "new": run(0.4).requests}, tmp_path)
+    assert "from 100 ms to 400 ms" in page.select_one(".verdict").text
+    assert "votes was not compared with old" in page.select_one(".caution").text
+
+
+def test_the_appendix_can_be_left_out(tmp_path):
+    runs = {"old": run(), "new": run(0.4)}
+    for subject in (runs, lab.compare(runs)):
+        pages = (lab.report(subject, tmp_path / "r.html", appendix=each) for each in (True, False))
+        assert ['id="appendix"' in path.read_text("utf-8") for path in pages] == [True, False]

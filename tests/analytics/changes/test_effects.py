@@ -12,7 +12,7 @@ from foundation_lab.analytics.changes.effects import effects_of
 from foundation_lab.analytics.changes.findings import finding_of, without_repeats
 from foundation_lab.analytics.changes.panels import course_over_seeds
 from foundation_lab.analytics.changes.replicates import Contrast, Profile
-from foundation_lab.documents.cells import Strong
+from foundation_lab.documents.cells import is_strong
 from foundation_lab.units.values import Formatter
 from tests.analytics.fault_effects.by_hand import items_with
 
@@ -224,7 +224,8 @@ def test_table_marks_significant_cells_and_counts_only_successes_as_throughput()
     streams = contrast(USUAL, name="app"), contrast(items_with(WAITS, failed=SLOWEST))
     web, app = wording.table(overview(*streams)).layout().rows
     assert app == ["app", "0 %", "550 ms", "550 ms", "1 s", "1/s"]
-    assert [cell for cell in web if isinstance(cell, Strong)] == ["0 % → 20 %*", "1/s → 0.8/s*"]
+    assert [cell for cell in web if is_strong(cell)] == ["0 % → 20 % ▲", "1/s → 0.8/s ▼"]
+    assert (web[1].tone, web[-1].tone) == ("bad", None)
 
 
 def test_the_band_of_a_latency_is_never_negative():

@@ -41,7 +41,7 @@ def test_the_objectives_come_before_the_metrics_everywhere(tmp_path):
     changes = compared(till=0.054)
     pages = (changes.report(tmp_path / name) for name in ("changes.md", "changes.html"))
     for text in (repr(changes), changes._repr_html_(), *(one.read_text("utf-8") for one in pages)):
-        assert text.index("marks a miss") < text.index("significant change")
+        assert text.index("marks a miss") < text.index("before → after")
 
 
 def test_unchanged_verdicts_leave_the_headline_to_the_metrics():
@@ -142,7 +142,7 @@ def test_imported_requests_have_verdicts_too(tmp_path, seconds, changed):
     assert changes.plot().data
     page = changes.report(tmp_path / "changes.md").read_text("utf-8")
     for text in (repr(changes), changes._repr_html_(), page):
-        assert text.index("≤") < text.index("60 requests")
+        assert text.index("≤") < text.index("count after")
 
 
 @pytest.mark.parametrize("vary", [None, {"ovens": [4, 8]}])

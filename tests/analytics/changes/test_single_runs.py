@@ -84,8 +84,8 @@ def test_the_verdict_names_the_change_and_the_seed():
     assert headline.startswith("With `outage=40`, `web` error rate rose ")
     same = lab.compare(run(), run())
     assert same.headline == "Every stream behaved identically."
-    assert "Seed 1." in str(same)
-    assert "Seeds 1 and 2." in str(lab.compare(run(), lab.run(run(), seed=2)))
+    assert "· seed 1 ·" in str(same)
+    assert "· seeds 1 and 2 ·" in str(lab.compare(run(), lab.run(run(), seed=2)))
 
 
 def test_the_verdict_names_the_changed_key_of_a_scenario():
@@ -111,8 +111,8 @@ def test_a_gross_change_of_failures_in_telemetry_is_never_nothing():
     )
     harm, cure = lab.compare(few, many), lab.compare(many, few)
     assert harm.regressions or harm.undecided
-    assert cure.headline.startswith("Requests failed less often: 12 % failed instead of 64 %.")
-    assert "No group" not in str(cure)
+    assert cure.headline.startswith("`all requests` error rate fell from 64 % to 12 %")
+    assert "No significant" not in str(cure)
 
 
 @cache
@@ -227,7 +227,7 @@ def test_requests_that_a_breaker_refuses_are_no_slice_of_the_verdict():
 
     cure = lab.compare(guarded(fl.Outage(start=30, duration=200)), guarded())
     assert [change.slice for change in cure.findings] == ["all requests"]
-    assert [row[:2] for row in cure._card.table.layout().rows] == [["web", "81 % → 0 %*"]]
+    assert [row[:2] for row in cure._card.table.layout().rows] == [["web", "81 % → 0 % ▼"]]
 
 
 def diverted(*faults, error_rate=0, by_hand=False):
@@ -348,13 +348,13 @@ def test_less_work_and_longer_waits_are_regressions(measure, ratio, is_regressio
 @pytest.mark.parametrize(
     ("result", "words"),
     [
-        (changes(change("latency", 1, 1.1, ratio=1.5)), "geometric mean is 1.5 times"),
-        (changes(change("latency", 1, 1.5)), "slower"),
+        (changes(change("latency", 1, 1.1, ratio=1.5)), "to 1.5 in the geometric mean"),
+        (changes(change("latency", 1, 1.5)), "rose"),
         (changes(change("rate", 2, 1)), "1/s"),
-        (changes(*[change("latency", 1, 2)] * 4), "1 further change"),
-        (changes(overall=[change("latency", 1, 1)]), "clearly."),
-        (changes(overall=[change("errors", 0.5, 0.31, high=2)]), "Nothing changed clearly: "),
-        (changes(overall=[change("errors", 0.5, 0.29, high=2)]), "failed less often"),
+        (changes(*[change("latency", 1, 2)] * 4), "3 other changes"),
+        (changes(overall=[change("latency", 1, 1)]), "No significant change"),
+        (changes(overall=[change("errors", 0.5, 0.31, high=2)]), "No significant change"),
+        (changes(overall=[change("errors", 0.5, 0.29, high=2)]), "fell from 50 % to 29 %"),
     ],
 )
 def test_the_verdict_has_room_for_what_matters(result, words):

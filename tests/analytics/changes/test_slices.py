@@ -11,6 +11,7 @@ from scipy import stats
 from foundation_lab import formats
 from foundation_lab.analytics.changes import significance
 from foundation_lab.lab import compare
+from foundation_lab.prose import plain
 from tests.analytics.changes.traffic import failing, requests, slower
 
 BEFORE, AFTER = requests(1), requests(2, 600)
@@ -140,7 +141,7 @@ def test_failures_in_one_burst_are_called_undecided():
 def test_a_very_slow_spell_is_called_undecided():
     result = compare(BEFORE, slower(AFTER, 20, pl.col("time").is_between(800, 900)))
     assert [(each.measure, each.slice) for each in result.undecided] == [("tail", "all requests")]
-    assert "No group of requests changed" not in str(result)
+    assert "No significant change" not in str(result)
 
 
 def test_a_burst_like_an_earlier_one_is_not_undecided():
@@ -210,8 +211,8 @@ def test_the_result_says_what_it_could_not_compare():
     assert compare(BEFORE.drop("duration"), AFTER).notes[0].startswith("Not compared: latency")
     few = compare(BEFORE, AFTER.head(5))
     assert not few.measures
-    assert "No group of requests changed" not in str(few)
-    assert "No group of requests" in str(compare(BEFORE, AFTER))
+    assert "No significant change" not in str(few)
+    assert "No significant change" in str(compare(BEFORE, AFTER))
     renamed = AFTER.with_columns(pl.col("route").replace("/pay", "/v2/pay"))
     assert "routes have no earlier durations" in str(compare(BEFORE, renamed))
 
@@ -281,10 +282,10 @@ def test_a_change_in_both_an_old_and_a_new_version_names_neither():
 
 def test_a_cell_opens_with_the_plain_verdict():
     result = compare(BEFORE, slower(AFTER, 0.4, pl.lit(1) == 1))
-    verdict, evidence, *_ = BeautifulSoup(result._repr_html_(), "html.parser").stripped_strings
-    assert verdict == result.headline
-    assert verdict.startswith("Requests became faster: the median latency is ")
-    assert evidence == result.sentences[0]
+    text = BeautifulSoup(result._repr_html_(), "html.parser").text
+    assert text.startswith(f"before and after{plain(result.headline)}")
+    assert result.headline.startswith("`all requests` p50 latency fell from ")
+    assert result.findings[0]._factor() in text
 
 
 @pytest.mark.parametrize(("factor", "is_significant"), [(1, False), (1.15, True), (0.87, True)])
@@ -293,4 +294,4 @@ def test_a_small_but_certain_change_is_neither_chance_nor_a_regression(factor, i
     result = compare(before, after.with_columns(pl.col("duration") * factor))
     assert not result.findings
     assert result.frame.filter(metric="p50")["significant"].item() == is_significant
-    assert ("chance" in result.headline) != is_significant
+    assert result.headline.startswith("No significant change") != is_significant

@@ -1,6 +1,7 @@
 """The verdict on two simulations, the table under it, and their cell, page and plot."""
 
 from functools import cache, partial
+from itertools import chain
 
 import pytest
 
@@ -65,7 +66,7 @@ def test_the_headline_has_the_metric_that_moved_most_and_both_sides(before, afte
 
 def test_a_backlog_gets_a_column_and_a_caution():
     found = replayed(slots=2)
-    assert [row[-1] for row in found._card.table.layout().rows] == ["11 → 136*", "2 → 63*"]
+    assert [row[-1] for row in found._card.table.layout().rows] == ["11 → 136 ▲", "2 → 63 ▲"]
     (backlog,) = found.cautions
     assert "`free`, `paid`" in backlog
 
@@ -143,8 +144,11 @@ def test_open_connections_are_no_overload():
 def test_text_cell_page_and_plot_agree():
     found = replayed(slots=2)
     (shown,) = tables_of_html(found._repr_html_())
-    assert str(found).startswith(f"{found.headline}\n\n")
-    assert table_of_text(str(found).split("\n\n")[1]) == shown == tables_of_html(render(found))[0]
+    assert str(found).splitlines()[1] == found.headline
+    assert shown == tables_of_html(render(found))[0]
+    printed = table_of_text(str(found).split("\n\n")[1].partition("\n")[2])
+    for in_text, in_cell in zip(chain(*printed), chain(*shown), strict=True):
+        assert in_cell.startswith(in_text)  # only HTML has the size of a change after its arrow
     title = lab.plot(found).layout.title.text.replace("<br>", " ")
     assert f"{title}." == found.headline.replace("`", "")
 
@@ -239,7 +243,7 @@ def test_a_mild_overload_keeps_its_panel_of_work_in_flight(seed):
 
 def test_the_report_names_the_system_that_was_compared():
     found = replayed(slots=2)
-    assert render(found, "md").startswith("# shop: what changed?")
+    assert render(found, "md").startswith("# shop\n")
 
 
 def test_more_failures_are_drawn_above_the_work_in_flight_if_latency_seems_to_fall():

@@ -29,14 +29,14 @@ def expected():
     return page
 
 
-def test_only_a_report_measures_it_and_only_once(monkeypatch):
+def test_only_a_chart_measures_it_and_only_once(monkeypatch):
     measured, runs = [], two_runs()
     monkeypatch.setattr(deferred, "overview_of_runs", measured.append)
     change = lab.compare(runs)
-    change._repr_html_()
+    repr(change)
     lab.compare(runs)
     assert measured == []
-    render(change), render(change)
+    change._repr_html_(), render(change)
     assert [*measured[0].values()] == [*runs.values()]
     assert len(measured) == 1
 

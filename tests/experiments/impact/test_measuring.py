@@ -229,8 +229,8 @@ def test_frame_and_page_have_each_fault():
             "violates": None,
         }
     ]
-    assert "<b>0 % → 100 %</b>" in found._repr_html_()
-    assert repr(impact_of(shop(), until=1)) == "No fault was injected in this run."
+    assert "▲ 100 points" in found._repr_html_()
+    assert impact_of(shop(), until=1).headline == "No fault was injected in this run."
 
 
 def test_impact_needs_a_run_with_work():

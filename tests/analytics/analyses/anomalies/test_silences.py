@@ -124,3 +124,13 @@ def test_simulated_load_may_stop():
     for data in run, run.requests, filtered, run.to_pandas("requests"):
         assert silences(lab.anomalies(data)) == []
     assert len(silences(lab.anomalies(filtered.select("start", "time", "duration")))) == 1
+
+
+def test_a_silence_is_shown_in_words_and_not_under_the_name_of_the_input():
+    times = np.append(without(np.arange(0, 3_600, 0.5), (1_500, 1_800)), 1_650)
+    moments = pd.Timestamp("2026-03-02 12:00") + pd.to_timedelta(np.sort(times), unit="s")
+    result = lab.anomalies(pd.DataFrame({"timestamp": moments, "latency_ms": 50, "status": 200}))
+    (row,) = result._card.table.layout().rows
+    assert (row[0], row[5]) == ("all requests", "silent")
+    assert "dataframe" not in result.headline
+    assert 0 < result.frame["value"].item() < 0.01

@@ -45,7 +45,7 @@ def test_rows_match_the_requests_with_the_slowest_stream_first(run):
         assert values == pytest.approx(expected(run.requests.filter(client=name), 20))
     assert (result.outcome, result.cautions) == (None, ())
     assert result.headline == "`zip` has the highest tail latency: p99 500 ms, p50 500 ms."
-    assert result.footer == "Seed 1, 0–20 s. Latency excludes failures."
+    assert result.footer == "Seed 1, 20 s simulated. Latency excludes failures."
     assert result.to_pandas()["p99"].tolist() == result.frame["p99"].to_list()
 
 
@@ -212,7 +212,7 @@ def test_each_numeric_column_of_a_wide_frame_is_a_series():
 def test_fractional_percentile_is_displayed_with_its_decimal_point():
     result = lab.percentiles(pd.DataFrame({"cpu": [1, 2, 3]}), q=[0.5, 0.999])
     assert result.frame.columns[-1] == "p99_9"
-    assert str(result).splitlines()[2].split()[-2:] == ["p50", "p99.9"]
+    assert str(result).splitlines()[3].split()[-2:] == ["p50", "p99.9"]
 
 
 def test_unknown_outcomes_and_times_give_no_rates():
