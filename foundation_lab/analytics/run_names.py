@@ -45,17 +45,19 @@ def facts_of(run: Events) -> list[str]:
         about.append(count_text(faults, "fault") if faults else "no faults")
         about += overview.fault_changes_text(facts)
     else:
-        about = [overview.period_text(facts), overview.sample_text(facts) or ""]
+        about = [run.clock.period(*run.horizon, date=True), overview.sample_text(facts) or ""]
     if facts.status != "complete":
         about.append(facts.status)
     return about
 
 
 def simulated(run: Events) -> str:
-    """Return the length of a simulation, or the period of an excerpt."""
+    """Return the length of a simulation, or the period of an excerpt or of one with a date."""
     write, (start, end) = formatter_of(run), run.horizon
     if write.in_model_time and not start:
         return f"{number_text(end)} time units simulated"
+    if write.clock.start:
+        return f"{write.clock.period(start, end, date=True)} simulated"
     return f"{write.span(start, end) if start else write.time(end)} simulated"
 
 
