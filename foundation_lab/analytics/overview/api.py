@@ -14,12 +14,13 @@ from foundation_lab.analytics.explore.survey import Survey
 from foundation_lab.analytics.explore.windows import Windows
 from foundation_lab.analytics.named_series.table import holds_series
 from foundation_lab.analytics.objectives.display import card_of as objectives_card
+from foundation_lab.analytics.overview.card import card_of
 from foundation_lab.analytics.overview.components import without_idle_balancers
 from foundation_lab.analytics.overview.faults import lanes_of
 from foundation_lab.analytics.overview.observing import observe_run, run_of
 from foundation_lab.analytics.overview.result import Overview
-from foundation_lab.analytics.overview.runs import Runs
-from foundation_lab.analytics.overview.wording import card_of
+from foundation_lab.analytics.overview.runs import Purpose, Runs
+from foundation_lab.analytics.run_names import context_of
 from foundation_lab.analytics.runs import RUN, Sweep
 from foundation_lab.analytics.streams.end_to_end import explored_streams
 from foundation_lab.charts.drawing.scales import round_step
@@ -32,10 +33,11 @@ if TYPE_CHECKING:
     from foundation_lab.analytics.explore.query import Data, Names
     from foundation_lab.analytics.explore.source import Source
     from foundation_lab.analytics.explore.windows import Length
+    from foundation_lab.documents.blocks import Context
     from foundation_lab.units.clock import Moment
 
 _WINDOWS: Final = 60
-"""The most windows by default. Each is then about three pixels wide."""
+"""The most windows by default. A phone then has about five pixels for each."""
 
 
 @explains_keywords
@@ -50,11 +52,11 @@ def overview(
 ) -> Overview:
     """Show every objective, stream and resource of a run, or of several runs or settings.
 
-    The headline lists each missed objective. The table has each limit and its verdict in the cell
-    that it limits. The grid has the load, error rate, latency and work in flight of each stream,
-    and the utilisation, wait, queue length and capacity of each resource. Replica sets, caches and
-    circuit breakers have rows too. With more than 16 rows, it uses heat maps. Nothing is ranked,
-    tested or rerun.
+    The headline names each missed objective. Otherwise it states the highest p99 of any window,
+    the faults of that time, and the failures. The timeline has the error rate, latency, load and
+    work in flight of the streams, and a row for each resource, replica set, cache and circuit
+    breaker. The table has each limit and its verdict in the cell that it limits. Nothing is tested
+    or rerun, so a fault that the headline names need not be the cause.
 
     Args:
         data: A recording, the path of a saved run or a log, a dataframe of requests, a dict of
@@ -64,7 +66,7 @@ def overview(
         start: Include only work that started at or after this time, such as ``120`` (seconds),
             ``"2m"`` or ``"12:05"``. Objectives are still judged over their own periods.
         end: Include only work that started before this time.
-        window: Window size of the grid, such as ``"2s"``. By default, there are up to 60 windows.
+        window: Window size, such as ``"2s"``. By default, there are up to 60 windows.
 
     Returns:
         A result with the usual members and three polars dataframes. Times are in seconds, and `run`
@@ -112,20 +114,20 @@ def overview(
     return overview_of(data, query)
 
 
-def overview_of_run(run: Events) -> Overview | None:
+def overview_of_run(run: Events, purpose: Purpose = Purpose.REPORT) -> Overview | None:
     """Return the overview for a run's report, or ``None`` if the run has no work."""
-    return overview_of(run, Query(), for_report=True) if _has_work(run) else None
+    return overview_of(run, Query(), purpose) if _has_work(run) else None
 
 
 def overview_of_runs(runs: Mapping[Any, Any]) -> Overview | None:
     """Return the overview for a report on some runs, if all have work and can share a time axis."""
     if all(map(_has_work, runs.values())) and len(set(map(has_unknown_unit, runs.values()))) == 1:
-        return overview_of(runs, Query(), for_report=True)
+        return overview_of(runs, Query(), Purpose.REPORT)
     return None
 
 
-def overview_of(data: Any, query: Query, *, for_report: bool = False) -> Overview:
-    """Implement `overview`. A report leaves out the resources of a run too large to sort."""
+def overview_of(data: Any, query: Query, purpose: Purpose = Purpose.NOTEBOOK) -> Overview:
+    """Implement `overview`."""
     query = replace(query, optional=(LEADERLESS.name,))
     is_sweep = isinstance(data, Sweep)
     # All runs share their windows, so their periods must be known first.
@@ -139,7 +141,7 @@ def overview_of(data: Any, query: Query, *, for_report: bool = False) -> Overvie
         sizes = [size for one in survey.variants for run in one.replicates for size in run.sizes]
         windows.require_few(length, sizes)
 
-    observe = partial(observe_run, origin=origin, windows=windows, for_report=for_report)
+    observe = partial(observe_run, origin=origin, windows=windows, purpose=purpose)
     if is_sweep:
         observed = survey_of("overview", data, query, partial(observe, runs=len(data)))
         every = [
@@ -153,11 +155,27 @@ def overview_of(data: Any, query: Query, *, for_report: bool = False) -> Overvie
             for label, seen in zip(_labels(data, survey), each, strict=True)
         ]
     lanes = lanes_of([(run.label, run.lanes) for run in every])
+    for_report = purpose is Purpose.REPORT
     runs = Runs(without_idle_balancers(every), lanes, origin, windows, is_sweep, for_report)
+    runs = runs._replace(is_excerpt=(query.start, query.end) != (None, None))
     objectives = None
     if is_sweep and data._objectives is not None and data._objectives.targets:
         objectives = objectives_card(data._objectives)
-    return Overview._of(runs, card_of(runs, survey, objectives), objectives)
+    card = card_of(runs, survey, objectives)
+    if isinstance(data, Events):
+        card = replace(card, context=_context(data, runs, purpose))
+    return Overview._of(runs, card, objectives)
+
+
+def _context(run: Events, runs: Runs, purpose: Purpose) -> Context:
+    """Return the line above the verdict on a single run, with any period that was selected."""
+    context, scope = (
+        context_of(run, with_resources=purpose is not Purpose.SUMMARY),
+        runs.every[0].scope,
+    )
+    if not runs.is_excerpt:
+        return context
+    return replace(context, facts=[*context.facts, f"showing {scope.write.span(*scope.period)}"])
 
 
 def _has_work(run: object) -> bool:

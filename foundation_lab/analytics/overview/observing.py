@@ -15,7 +15,7 @@ from foundation_lab.analytics.overview.components import component_tracks
 from foundation_lab.analytics.overview.faults import lanes_in
 from foundation_lab.analytics.overview.limits import Limits
 from foundation_lab.analytics.overview.pooling import summed_processes, tracks_of
-from foundation_lab.analytics.overview.runs import Run
+from foundation_lab.analytics.overview.runs import Purpose, Run
 from foundation_lab.analytics.overview.tracks import stream_tracks
 from foundation_lab.analytics.overview.wording import problems_of
 from foundation_lab.analytics.usage.reading import is_too_large
@@ -38,26 +38,25 @@ class Observed(NamedTuple):
 
 
 def observe_run(
-    source: Source, origin: float, windows: Windows, *, for_report: bool, runs: int | None = None
+    source: Source, origin: float, windows: Windows, purpose: Purpose, *, runs: int | None = None
 ) -> Observed:
     """Examine a run whose windows begin at `origin`. That of a sweep is one of so many `runs`."""
     (number, edges), limits = _edges(source.scope, origin, windows), Limits(source)
     code = None
     if isinstance(source.data, Events) and runs is None:
-        code = code_by_digest(source.data) if for_report else code_for(source.data)
+        code = code_by_digest(source.data) if purpose is Purpose.REPORT else code_for(source.data)
     tracks = list(stream_tracks(source, edges, limits, code))
     run = Run(None, source.scope, number, edges, tracks, limits.verdicts, [], {}, [], [])
     if isinstance(recording := source.data, Events):
-        problems, verdicts = problems_of(recording.facts), verdict_table(recording)
-        if omits := for_report and is_too_large(recording):
-            problems.append("resources are left out of the overview of so large a run")
-        tracks += component_tracks(recording, edges, limits, with_resources=not omits)
-        run = run._replace(
-            problems=problems,
-            processes=process_counts(recording, *source.scope.period),
-            lanes=list(lanes_in(source)),
-            cautions=verdicts.card.cautions if verdicts else [],
-        )
+        verdicts = verdict_table(recording)
+        cautions = [*verdicts.card.cautions] if verdicts else []
+        if omits := purpose is Purpose.REPORT and is_too_large(recording):
+            cautions.append("resources are left out of the overview of so large a run")
+        if purpose is not Purpose.SUMMARY:
+            tracks += component_tracks(recording, edges, limits, with_resources=not omits)
+            run = run._replace(processes=process_counts(recording, *source.scope.period))
+        problems = problems_of(recording.facts)
+        run = run._replace(problems=problems, lanes=list(lanes_in(source)), cautions=cautions)
     return Observed(run, small_enough(source, windows_between(edges).tolist(), runs or 1))
 
 
@@ -73,7 +72,10 @@ def run_of(
     """Return a run with the metrics of its streams, or all the seeds of a setting as one."""
     seeds, study = [one.run for one in observed], Study([one.work for one in observed])
     number, edges = _edges(scope, origin, windows)
-    tracks = list(tracks_of([seed.tracks for seed in seeds], study, edges))
+    # The workers of a sweep may have summarised each window, and no other period.
+    starts = [] if is_sweep else [start for lane in seeds[0].lanes for start, _ in lane.spans]
+    first_fault = min(starts, default=None)
+    tracks = list(tracks_of([seed.tracks for seed in seeds], study, edges, first_fault))
     run = seeds[0]._replace(label=label, scope=scope, first_window=number, edges=edges)
     if not is_sweep:
         return run._replace(tracks=tracks)

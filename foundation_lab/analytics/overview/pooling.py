@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from foundation_lab.measures.items import Numbers
     from foundation_lab.measures.study import Study
 
-_TOTALS: Final = ("count", "failed", "in_flight", *COLUMNS)
+_TOTALS: Final = ("count", "failed", "stuck", "in_flight", *COLUMNS)
 _IN_WINDOWS: Final = ("throughput", "error_rate", "p50", "p99")
 _ARRIVALS: Final = Metric(
     "arrivals", PER_SECOND, "load", lambda t: (t.count + t.cut_off.size) / t.seconds
@@ -31,7 +31,9 @@ _SUMMED: Final = {"requests", "withdrawn", "preempted", "rejected", "hits", "loo
 """The counts of components. Their other figures are extremes or means across the seeds."""
 
 
-def tracks_of(seeds: Sequence[Sequence[Track]], study: Study, edges: Numbers) -> Iterator[Track]:
+def tracks_of(
+    seeds: Sequence[Sequence[Track]], study: Study, edges: Numbers, first_fault: float | None
+) -> Iterator[Track]:
     """Yield the streams and then the components of one setting, whose work is `study`."""
     by_name: dict[tuple[str, str], list[Track]] = {}
     for track in chain(*seeds):
@@ -44,11 +46,15 @@ def tracks_of(seeds: Sequence[Sequence[Track]], study: Study, edges: Numbers) ->
     figures = measure(study, "stream", periods=windows_between(edges), metrics=metrics)
     columns = {name: column_of(figures, name) for name in figures.low}
     unfinished, count = figures.tally.cut_off.size + figures.tally.unknown.size, len(edges) - 1
+    usual = [math.nan] * len(totals.keys)
+    if first_fault is not None and first_fault > edges[0]:
+        before = measure(study, "stream", periods=[(edges[0], first_fault)], metrics=["p99"])
+        usual = column_of(before, "p99")
     for place, ((label,), row) in enumerate(zip(totals.keys, totals.rows, strict=True)):
         track, own = streams[label], slice(place * count, (place + 1) * count)
         windows = {name: column[own] for name, column in columns.items()}
         yield track._replace(
-            totals=with_numbers(row).values,
+            totals={**with_numbers(row).values, "p99_before_faults": usual[place]},
             windows=windows | {"in_flight": _padded(track.windows["in_flight"], count)},
             unfinished=unfinished[own].tolist(),
         )

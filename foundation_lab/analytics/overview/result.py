@@ -9,11 +9,12 @@ from typing import TYPE_CHECKING, Any, Final
 import polars as pl
 
 from foundation_lab.analytics.overview import tables
-from foundation_lab.analytics.overview.chart import chart_of
+from foundation_lab.analytics.overview.chart import chart_of, method_of
 from foundation_lab.analytics.overview.components import OF_RESOURCES, OF_STORES
 from foundation_lab.analytics.overview.kinds import KINDS, RESOURCE, STREAM
 from foundation_lab.analytics.runs import RUN
-from foundation_lab.documents.blocks import Figure, Section
+from foundation_lab.documents import text
+from foundation_lab.documents.blocks import Figure, Paragraph, Role, Section
 from foundation_lab.documents.result import Result
 from foundation_lab.measures.open_figures import bound_columns, without_open
 from foundation_lab.units.values import COUNT
@@ -38,8 +39,8 @@ _SERIES: Final[dict[str, Any]] = {
 class Overview(Result):
     """Every objective, stream and resource of some runs. See `lab.overview` for the columns.
 
-    A notebook shows the headline, the tables and the grid. `print` shows the headline and the
-    tables, and `plot` returns the grid as a plotly figure.
+    A notebook shows the headline, the key figures, the timeline and the tables. `print` omits the
+    timeline, and `plot` returns it as a plotly figure.
 
     Attributes:
         frame: One row per run and stream.
@@ -65,18 +66,31 @@ class Overview(Result):
         frames = _totals(runs, STREAM, of_streams), _totals(runs, RESOURCE, of_resources)
         return cls(*frames, _series(runs), _runs=runs, _card=card, _objectives=objectives)
 
+    def __repr__(self) -> str:
+        blocks = self._card.blocks(self._faults())
+        details = [self._objectives_section(), *tables.details(self._runs)]
+        return text.for_stdout(text.render([*blocks, *details]))
+
     def _blocks(self) -> list[Block]:
-        """Return the verdicts, the grid, and then the tables that explain it."""
+        """Return the card with the timeline. The tables that it largely repeats are folded."""
+        details = Section(tables.DETAILS, tables.details(self._runs), is_folded=True)
+        *blocks, method = self._card.blocks(*self._timeline())
+        return [*blocks, self._objectives_section(), details, method]
+
+    def _timeline(self) -> list[Block]:
+        """Return the chart, and how to read it."""
+        method = Paragraph(method_of(self._runs), Role.METHOD)
+        return [Figure(self._graphic, fallback=[self._faults()]), method]
+
+    def _faults(self) -> Paragraph:
+        names = "; ".join(lane.name for lane in self._runs.lanes)
+        return Paragraph([names and f"faults: {names}"])
+
+    def _objectives_section(self) -> Section:
         if self._objectives is None:
-            objectives = Section("Other objectives", [tables.other_objectives(self._runs)])
-        else:  # the overview's headline begins with theirs
-            objectives = Section("Objectives", replace(self._objectives, headline="").blocks())
-        return [
-            *self._card.blocks(),
-            objectives,
-            Figure(self._graphic),
-            *tables.details(self._runs),
-        ]
+            return Section("Other objectives", [tables.other_objectives(self._runs)])
+        # The overview's headline begins with theirs.
+        return Section("Objectives", replace(self._objectives, headline="").blocks())
 
     def _report(self) -> list[Section]:
         return [Section("", self._blocks(), anchor="overview")]

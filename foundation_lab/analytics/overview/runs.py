@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from enum import Enum, auto
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from foundation_lab.units.clock import Clock
@@ -18,6 +19,16 @@ if TYPE_CHECKING:
     from foundation_lab.analytics.overview.tracks import Track
     from foundation_lab.analytics.stats.floats import Numbers
     from foundation_lab.units.values import Formatter
+
+
+class Purpose(Enum):
+    """Where an overview is shown."""
+
+    NOTEBOOK = auto()
+    REPORT = auto()
+    """It is read without the run at hand, and omits the resources of one too large to sort."""
+    SUMMARY = auto()
+    """It has only the streams, which take much less time."""
 
 
 class Run(NamedTuple):
@@ -57,6 +68,7 @@ class Runs(NamedTuple):
     windows: Windows
     is_sweep: bool = False
     for_report: bool = False
+    is_excerpt: bool = False
 
     @property
     def are_several(self) -> bool:

@@ -6,17 +6,25 @@ import math
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any, Final
 
-import numpy as np
-
 from foundation_lab.analytics.objectives.verdicts import label_of
+from foundation_lab.analytics.overview.facts import peak_of
 from foundation_lab.analytics.overview.faults import period_text
 from foundation_lab.analytics.overview.kinds import KINDS, RESOURCE, STREAM, noun_of
 from foundation_lab.documents.blocks import Section
-from foundation_lab.documents.cells import Cell, Phrase, Remarked, Strong, Worded
+from foundation_lab.documents.cells import Cell, Changed, Phrase, Remarked, Strong, Worded
 from foundation_lab.documents.table import Column, Table
 from foundation_lab.prose import plain
 from foundation_lab.units.formatting import first_few
-from foundation_lab.units.values import COUNT, MISSING, NUMBER, SECONDS, SHARE, TEXT, TIME
+from foundation_lab.units.values import (
+    COUNT,
+    MISSING,
+    NUMBER,
+    SECONDS,
+    SHARE,
+    TEXT,
+    TIME,
+    is_number,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -26,6 +34,8 @@ if TYPE_CHECKING:
     from foundation_lab.analytics.overview.runs import Run, Runs
     from foundation_lab.analytics.overview.tracks import Track
     from foundation_lab.units.values import Formatter
+
+DETAILS: Final = "Peaks, failures and resources"
 
 _MARKS: Final = {True: "✓", False: "✗"}
 
@@ -39,10 +49,14 @@ _MOST_LISTED: Final = 6
 def of_streams(runs: Runs) -> Table:
     """Return the metrics of each stream, and the share that met each of its latency limits."""
     shares = [_in_time(run, track) for run, track in runs.rows(STREAM)]
-    columns = _totals(runs, STREAM)
+    columns = {column.name: column for column in _totals(runs, STREAM)}
+    failed, in_flight = columns.pop("failed"), columns.pop("in_flight")
+    # Seven columns fit a phone, and the error rate stands for the failures.
+    count, error_rate, *others = columns.values()
+    shown = [count, replace(failed, is_displayed=False), error_rate, in_flight, *others]
     if any(shares):
-        columns.append(Column("succeeded", shares, TEXT))
-    return _of_tracks(runs, STREAM, columns, "overview")
+        shown.append(Column("succeeded", shares, TEXT))
+    return replace(_of_tracks(runs, STREAM, shown, "overview"), title=_title(runs))
 
 
 def other_objectives(runs: Runs) -> Table:
@@ -70,6 +84,10 @@ def details(runs: Runs) -> list[Section]:
     return [Section(title, [table]) for title, table in tables.items() if len(table)]
 
 
+def _title(runs: Runs) -> str:
+    return "Selected period" if runs.is_excerpt else "Whole run"
+
+
 def _table(
     runs: Runs, owners: Sequence[Run], names: Column, columns: Sequence[Column], sheet: str
 ) -> Table:
@@ -93,6 +111,19 @@ def _of_tracks(runs: Runs, kind: str, columns: Sequence[Column], sheet: str) -> 
 
 _UNKNOWN: Final = Worded(None, "unknown")
 """A count that the data cannot give. A dash might be read as zero."""
+
+
+@dataclass(frozen=True)
+class _Harm(Cell):
+    """An error rate above zero, or a value beyond its limit."""
+
+    value: float
+
+    def text(self, write: Formatter, unit: str) -> str:
+        return Changed("", write.value(self.value, unit), tone="bad", is_strong=True)
+
+    def parts(self) -> dict[str, Any]:
+        return {"": self.value}
 
 
 @dataclass(frozen=True)
@@ -162,9 +193,10 @@ def _total(run: Run, track: Track, name: str, unit: str) -> object:
         return _UNKNOWN
     limits = [limit for limit in _in_cells(track) if limit.metric == name]
     if not limits:
-        return value
+        return _Harm(value) if name == "error_rate" and is_number(value) and value else value
     remarks = (f" {_MARKS[each.verdict.met]} {each.text(unit, run.scope.write)}" for each in limits)
-    return Remarked(value, "".join(remarks), is_strong=not all(each.verdict.met for each in limits))
+    is_missed = not all(each.verdict.met for each in limits)
+    return Remarked(_Harm(value) if is_missed else value, "".join(remarks), is_strong=is_missed)
 
 
 def _in_cells(track: Track) -> list[Limit]:
@@ -251,8 +283,11 @@ def _peaks(runs: Runs) -> Table:
         Column("highest p99 from", _starts(highest), TIME, is_displayed=False),
         Column("most in flight at", _starts(fullest), TIME, is_displayed=False),
     ]
-    note = "failures are dated by their end, but p99 and stuck work by the start"
-    return replace(_of_tracks(runs, STREAM, columns, "overview peaks"), write=write, notes=[note])
+    notes = []
+    if any(failures):
+        notes = ["errors are those that clients saw, wherever they began"]
+        notes.append("failures are dated by their end, and unfinished work by its start")
+    return replace(_of_tracks(runs, STREAM, columns, "overview peaks"), write=write, notes=notes)
 
 
 def _starts(peaks: Sequence[object]) -> list[float | None]:
@@ -261,11 +296,8 @@ def _starts(peaks: Sequence[object]) -> list[float | None]:
 
 
 def _highest_p99(run: Run, track: Track) -> _Peak | None:
-    tail = track.windows["p99"]
-    if np.isnan(tail).all():
-        return None
-    at = int(np.nanargmax(tail))
-    return _Peak(tail[at], run.edges[at], run.edges[at + 1])
+    peak = peak_of(run, track)
+    return peak and _Peak(peak.value, peak.start, peak.end)
 
 
 def _most_in_flight(track: Track) -> Cell | int:

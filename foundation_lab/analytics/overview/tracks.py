@@ -30,7 +30,7 @@ if TYPE_CHECKING:
 
 _AFTER_THE_RUN: Final = {
     State.STUCK: "stuck",
-    State.LATE_FAILED: "after the run",
+    State.LATE_FAILED: "failed after the run",
     State.OVERDUE: "possibly stuck",
 }
 
@@ -87,6 +87,12 @@ class Track(NamedTuple):
     details: Details | None = None
     unfinished: Sequence[int] = ()
     inapplicable: Collection[str] = ()
+
+    @property
+    def label(self) -> Label:
+        """The label of a stream."""
+        assert self.details is not None  # noqa: S101  (for the type checker)
+        return self.details.label
 
 
 def stream_tracks(

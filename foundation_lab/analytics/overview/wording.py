@@ -1,45 +1,32 @@
-"""The headline, the cautions and the footer of an overview."""
+"""The verdict of an overview. It states what `facts` has counted, and claims no cause."""
 
 from __future__ import annotations
 
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Final
 
-from foundation_lab.analytics.explore.wording.phrases import on_durations, with_variant
 from foundation_lab.analytics.objectives.verdicts import period_of, subject_of
-from foundation_lab.analytics.overview.kinds import STREAM
-from foundation_lab.analytics.overview.tables import of_streams
-from foundation_lab.measures.open_figures import bounds_of
-from foundation_lab.prose import Note, code, sentence
+from foundation_lab.analytics.overview import facts
+from foundation_lab.measures.open_figures import bounds_of, went
+from foundation_lab.prose import code, of_stream, sentence, sentences
 from foundation_lab.recording.missing_data import IN_BRIEF, gaps_in
-from foundation_lab.recording.work.declared.entities import HOW_TO_DECLARE
-from foundation_lab.recording.work.kinds import OBSERVED
-from foundation_lab.units.formatting import count_text, first_few
+from foundation_lab.recording.work.kinds import LATENCY
+from foundation_lab.units.formatting import count_text, first_few, joined
+from foundation_lab.units.values import COUNT, SECONDS, OpenFigure, is_number
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Callable, Sequence
 
-    from foundation_lab.analytics.explore.survey import Survey
     from foundation_lab.analytics.overview.runs import Run, Runs
-    from foundation_lab.documents.card import Card
+    from foundation_lab.analytics.overview.tracks import Track
     from foundation_lab.recording.schema import Facts
 
 _DEFECTS: Final = {"violation": "an invariant was violated"}
 
+_MOST_NAMED: Final = 2
+"""The streams, faults or values that a clause lists. With more, it counts them."""
 
-def card_of(runs: Runs, survey: Survey[Any], objectives: Card | None) -> Card:
-    """Return the headline with the table of streams. Only a sweep has a card of `objectives`."""
-    clauses = _clauses(runs)
-    if objectives is not None:
-        clauses.insert(0, objectives.headline)
-    # The analyses decide the scope, and the cautions on the runs and their unfinished work.
-    card = survey.result("overview", " ".join(clauses), {}, [], footer=list(_footer(runs)))._card
-    return replace(
-        card,
-        table=of_streams(runs),
-        findings=[f"faults: {'; '.join(lane.name for lane in runs.lanes)}"] if runs.lanes else [],
-        cautions=list(dict.fromkeys([*card.cautions, *_on_runs(runs, survey)])),
-    )
+_MOST_RUNS: Final = 3
 
 
 def problems_of(facts: Facts) -> list[str]:
@@ -50,59 +37,160 @@ def problems_of(facts: Facts) -> list[str]:
     return list(dict.fromkeys(clauses))
 
 
-def _clauses(runs: Runs) -> list[str]:
-    """Return a sentence for each run. The settings of a sweep share those that are the same."""
-    if not runs.are_several:
-        return [sentence(_clause(runs.every[0]))]
-    if not runs.is_sweep:
-        return [sentence(f"{code(run.label)}: {_clause(run)}") for run in runs.every]
+def verdict_on(runs: Runs, objectives: str) -> tuple[str, str]:
+    """Return the headline, and the `summary` if objectives leave no room for it there.
+
+    Only a sweep has a sentence on its `objectives`.
+    """
+    first = sentences([objectives, *_for_each(runs, _problems_and_objectives)])
+    if objectives or not all(each.met for run in runs.every for each in run.verdicts):
+        return first, summary(runs)
+    return sentences([first, summary(runs)]), ""
+
+
+def summary(runs: Runs) -> str:
+    """Return the stuck work, the highest p99 and the failures."""
+    clauses = [*_for_each(runs, _stuck), _peaks(runs), _failures(runs)]
+    if any(clauses):
+        return sentences(clauses)
+    streams = [stream for run in runs.every for stream in facts.streams_in(run)]
+    total = int(sum(stream.totals["count"] for stream in streams))
+    return sentence(f"{count_text(total, streams[0].label.noun)}, without durations or outcomes")
+
+
+def percentile_name(stream: Track, metric: str) -> str:
+    """Return words such as "`web` p99" or "`patient` p99 lifetime"."""
+    quantity = stream.label.quantity
+    return f"{code(stream.name)} {metric} {'' if quantity == LATENCY else quantity}".rstrip()
+
+
+def window_text(runs: Runs, run: Run, peak: facts.Peak) -> str:
+    """Return the window of a peak, with as many decimals as the windows need."""
+    return replace(run.scope.write, decimals=runs.windows.decimals).span(peak.start, peak.end)
+
+
+def _for_each(runs: Runs, clause_on: Callable[[Run], str]) -> list[str]:
+    """Return a clause on each run that has one. Runs share those that are the same."""
     names: dict[str, list[str]] = {}
     for run in runs.every:
-        names.setdefault(_clause(run), []).append(code(run.label))
-    if len(names) == 1:
-        return [sentence(f"every setting: {text}") for text in names]
-    return [sentence(f"{first_few(own, 3)}: {text}") for text, own in names.items()]
+        if clause := clause_on(run):
+            names.setdefault(clause, []).append(code(run.label))
+    if not runs.are_several:
+        return list(names)
+    return [f"{_runs_text(runs, own)}: {clause}" for clause, own in names.items()]
 
 
-def _clause(run: Run) -> str:
-    """Count a run's objectives, or else its streams, and list all that are in trouble."""
-    clock, streams = run.scope.write.clock, [each for each in run.tracks if each.kind == STREAM]
-    if run.verdicts:
-        met = sum(verdict.met for verdict in run.verdicts)
-        counts = [f"{met} of {count_text(len(run.verdicts), 'objective')} met"]
-        for word in ("missed", "no verdict"):
-            own = (each for each in run.verdicts if each.verdict == word)
-            if subjects := dict.fromkeys(subject_of(each) + period_of(each, clock) for each in own):
-                counts.append(f"{word}: {', '.join(subjects)}")
-    else:
-        counts = [count_text(len(streams), "stream")]
-        if failing := [code(track.name) for track in streams if track.totals["failed"] > 0]:
-            counts.append(f"failures in {', '.join(failing)}")
-        elif all(bounds_of(track.totals["failed"]).high == 0 for track in streams):
-            counts.append("no failures")
-    return "; ".join([*run.problems, *counts])
+def _runs_text(runs: Runs, names: Sequence[str]) -> str:
+    if len(names) == len(runs.every):
+        return "every setting" if runs.is_sweep else "every run"
+    return first_few(names, _MOST_RUNS)
 
 
-def _footer(runs: Runs) -> Iterator[str]:
-    tracks = [track for _, track in runs.rows(STREAM)]
-    yield from on_durations(runs.labels)
-    has_outcomes = any(label.has_outcomes for label in runs.labels)
-    if any(label.quantity in OBSERVED.values() for label in runs.labels):
-        yield Note(
-            "only a declared entity has an error rate", "" if has_outcomes else HOW_TO_DECLARE
+def _problems_and_objectives(run: Run) -> str:
+    return "; ".join([*run.problems, *_objectives(run)])
+
+
+def _objectives(run: Run) -> list[str]:
+    """Count a run's objectives, and list all that are not met."""
+    if not run.verdicts:
+        return []
+    total, clock, clauses = count_text(len(run.verdicts), "objective"), run.scope.write.clock, []
+    for word, state in {"missed": "missed", "no verdict": "without a verdict"}.items():
+        own = [each for each in run.verdicts if each.verdict == word]
+        has_values = word == "missed" and len(own) <= _MOST_NAMED
+        subjects = dict.fromkeys(
+            subject_of(each) + f" was {each.observed_text}" * has_values + period_of(each, clock)
+            for each in own
         )
-    if runs.is_sweep:
-        yield "seeds are pooled, so counts are sums"
-    if any(track.totals["in_flight"] > 0 for track in tracks):
-        yield "“in flight” is the work that was unfinished at the end"
-    if any(each.in_time is not None for track in tracks for each in track.limits):
-        yield "the column “succeeded” is a share of all work, including failures"
-    if runs.lanes and not runs.is_sweep:
-        yield Note("", "`lab.impact` measures what each fault caused")
+        if own:
+            clauses.append(f"{len(own)} of {total} {state}: {', '.join(subjects)}")
+    return clauses or [f"{len(run.verdicts)} of {total} met"]
+
+
+# -- Latency ---------------------------------------------------------------------------------------
+
+
+def _peaks(runs: Runs) -> str:
+    found = sorted(facts.peaks_in(runs), key=lambda pair: -pair[1].value)
+    if not found:
+        return ""
+    (run, peak), *others = found
+    verb = "reached" if isinstance(peak.value, OpenFigure) else "peaked at"
+    text = f"{percentile_name(peak.stream, 'p99')} {verb} {_duration(run, peak.value)}"
+    if not runs.are_several:
+        return text + _during_faults(run, peak)
+    rest = (f", against {_duration(one, own.value)} in {code(one.label)}" for one, own in others)
+    return f"{text} in {code(run.label)}{''.join(rest)}"
+
+
+def _during_faults(run: Run, peak: facts.Peak) -> str:
+    """Return the faults at the time of a peak, and the p99 before the run's first fault."""
+    names = [lane.name for lane in facts.faults_during(run, peak)]
+    if not names:
+        return ""
+    text = f" during {joined(names) if len(names) <= _MOST_NAMED else f'{len(names)} faults'}"
+    usual = peak.stream.totals["p99_before_faults"]
+    has_risen = is_number(usual) and went(usual, peak.value, up=True)
+    if has_risen and _duration(run, usual) != _duration(run, peak.value):
+        text += f", up from {_duration(run, usual)}"
+    return text
+
+
+def _duration(run: Run, value: float) -> str:
+    write = run.scope.write
+    return write.value(value, SECONDS) + " time units" * write.in_model_time
+
+
+# -- Failures --------------------------------------------------------------------------------------
+
+
+def _stuck(run: Run) -> str:
+    stuck = [each for each in facts.tallies_of(run, "stuck") if each.affected]
+    return f"{_counted(stuck)} never finished" if stuck else ""
+
+
+def _failures(runs: Runs) -> str:
+    """Return the failures of the run that has most, beside those of the run with the fewest."""
+    found = sorted(
+        facts.failures_in(runs), key=lambda pair: (-pair[1].affected, not pair[1].streams)
+    )
+    if not found:
+        return ""
+    worst = found[0][0]
+    tallies = facts.tallies_of(worst, "failed")
+    if not any(each.streams for each in tallies):
+        # A stream without outcomes may have failed unnoticed.
+        streams = (stream for run in runs.every for stream in facts.streams_in(run))
+        return (
+            "no failures"
+            if all(one.label.has_outcomes for one in streams)
+            else "no recorded failures"
+        )
+    where = f" in {code(worst.label)}" * runs.are_several
+    if not (failed := [each for each in tallies if each.affected]):
+        return f"no known failures, but the outcome of {_counted(tallies[:1])} is unknown{where}"
+    text = f"{_counted(failed)} failed{where}"
+    for run, tally in found[1:]:
+        text += f", against {run.scope.write.value(tally.affected, COUNT)} in {code(run.label)}"
     if runs.are_several:
-        yield Note("", "`lab.compare` tests whether a difference is significant")
+        return text
+    if stuck := sum(each.affected for each in facts.tallies_of(worst, "stuck")):
+        return "" if stuck == sum(each.affected for each in failed) else f"in all, {text}"
+    return text
 
 
-def _on_runs(runs: Runs, survey: Survey[Any]) -> Iterator[str]:
-    for variant, run in zip(survey.variants, runs.every, strict=True):
-        yield from (with_variant(variant.phrase, text) for text in run.cautions)
+def _counted(tallies: Sequence[facts.Tally]) -> str:
+    """Return words such as "176 `orders` requests and 3 messages in 2 streams"."""
+    texts = []
+    for noun, affected, _, streams in tallies:
+        low, high = map(int, bounds_of(affected))
+        if len(streams) == 1:  # the noun of a custom event includes its name
+            text = count_text(
+                low or high, of_stream(streams[0], noun.removeprefix(f"{streams[0]} "))
+            )
+        elif len(streams) <= _MOST_NAMED:
+            text = f"{count_text(low or high, noun)} of {joined([*map(code, streams)])}"
+        else:
+            text = f"{count_text(low or high, noun)} in {len(streams)} streams"
+        texts.append("at least " * (0 < low < high) + text)
+    return joined(texts) if len(texts) <= _MOST_RUNS else first_few(texts, _MOST_RUNS)

@@ -97,13 +97,15 @@ def values(overview, name, metric, run=None):
 
 def tables_of(overview):
     """Return the tables that have rows, by the title of their section."""
-    tables = {}
-    for block in overview._blocks():
-        title, blocks = (block.title, block.blocks) if isinstance(block, Section) else ("", [block])
-        for each in blocks:
-            if isinstance(each, Table) and len(each):
-                tables[title] = each
-    return tables
+    return {title: table for title, table in _tables_in(overview._blocks(), "") if len(table)}
+
+
+def _tables_in(blocks, title):
+    for block in blocks:
+        if isinstance(block, Section):
+            yield from _tables_in(block.blocks, block.title)
+        elif isinstance(block, Table):
+            yield title, block
 
 
 def rows_of(overview, title=""):

@@ -8,6 +8,7 @@ from bs4 import BeautifulSoup
 from foundation_lab import lab
 from foundation_lab.analytics.overview.api import overview_of_run, overview_of_runs
 from foundation_lab.analytics.usage import reading
+from foundation_lab.prose import plain
 from tests.analytics import kinds
 from tests.analytics.overview.models import depot_run, kiosk, kiosk_run, rows_of, tables_of
 from tests.reporting.pages import rendered, sheets, table_rows
@@ -23,14 +24,10 @@ def has_tables(page, overview):
     return all(list(row.values()) in table_rows(page) for row in rows)
 
 
-def test_a_run_has_objectives_faults_and_then_the_overview(tmp_path):
+def test_a_run_has_the_timeline_and_all_tables_of_its_overview(tmp_path):
     page = page_of(depot_run(), tmp_path / "run.html")
-    assert [each["id"] for each in page.select("section")[:3]] == [
-        "objectives",
-        "answer",
-        "overview",
-    ]
-    assert has_tables(page.find(id="overview"), lab.overview(depot_run()))
+    assert [each["id"] for each in page.select("section")[:2]] == ["answer", "overview"]
+    assert has_tables(page, lab.overview(depot_run()))
     names = [each.text for each in page.select("#overview .panels > b")]
     assert set(lab.overview(depot_run()).frame["stream"]) < set(names)
     assert has_tables(page_of(depot_run(), tmp_path / "run.md"), lab.overview(depot_run()))
@@ -83,10 +80,10 @@ def test_the_report_on_a_very_large_run_says_that_it_omits_the_resources(monkeyp
     monkeypatch.setattr(reading, "MOST_SORTED_EVENTS", 10)
     run = kiosk_run()
     assert overview_of_run(run).resources.is_empty()
-    assert overview_of_run(run).headline.startswith("Resources")
+    assert overview_of_run(run).cautions[-1].startswith("Resources")
     assert lab.overview(run).resources["resource"].to_list() == ["till"]
 
 
 def test_the_workbook_of_an_overview_has_its_headline(tmp_path):
     found = lab.overview(kiosk_run(until=5))
-    assert found.headline in str(sheets(found.report(tmp_path / "r.xlsx"))["answer"])
+    assert plain(found.headline) in str(sheets(found.report(tmp_path / "r.xlsx"))["answer"])

@@ -1,0 +1,105 @@
+"""The verdict and the key figures of an overview state what its frames have."""
+
+import re
+
+import polars as pl
+import pytest
+
+import foundation_lab as fl
+from foundation_lab import formats, lab
+from tests.analytics import kinds
+from tests.analytics.overview.models import depot_run, kiosk_run, of_durations
+
+
+def figures_of(overview):
+    return {each.label: each for each in overview._card.figures}
+
+
+def stalls(seed=1, start=10, *, hangs=False):
+    """Requests take 0.1 s, or 0.8 s from 10 s to 14 s. A fault at 2 s changes nothing."""
+    sim = fl.Simulation(seed)
+    db, spare = fl.Backend(sim, "db", service_time=0.1), fl.Backend(sim, "spare", service_time=1)
+    fl.Workload(sim, "web", fl.timestamps([n + 0.1 for n in range(20)]), db.request)
+    fl.inject(sim, db, fl.SlowDown(factor=8), when=fl.Window(start=start, duration=4))
+    fl.inject(sim, spare, fl.Outage(), when=fl.Window(start=2, duration=1))
+    if hangs:
+        fl.Workload(sim, "batch", fl.timestamps([1, 2]), sim.event)
+    return sim
+
+
+def test_peak_has_the_fault_of_its_time_and_the_level_before():
+    headline = lab.overview(lab.run(stalls, until=20)).headline
+    assert re.fullmatch(
+        r"`web` p99 peaked at 800 ms during `db` slowdown[^`]*, up from 100 ms\. No failures\.",
+        headline,
+    )
+
+
+def test_peak_has_no_level_before_a_fault_that_begins_with_the_run():
+    headline = lab.overview(lab.run(stalls, until=20, overrides={"start": 0})).headline
+    assert ("`db` slowdown" in headline, "up from" in headline) == (True, False)
+
+
+def test_fault_at_another_time_is_not_named():
+    assert lab.overview(kiosk_run()).headline == (
+        "`web` p99 peaked at 500 ms. 4 `web` requests failed."
+    )
+
+
+def test_stuck_work_comes_first_and_is_counted_once():
+    found = lab.overview(lab.run(stalls, until=20, overrides={"hangs": True}))
+    assert found.headline.startswith("2 `batch` requests never finished. `web` p99")
+    assert "fail" not in found.headline
+    assert figures_of(found)["failed requests"].value == "2"
+
+
+def test_figures_are_those_of_the_frames():
+    found = lab.overview(lab.run(stalls, until=20))
+    assert [each[:4] for each in found._card.figures] == [
+        ("failed requests", "0", "of 20", None),
+        ("`web` p50", "100 ms", "over 20 requests", None),
+        ("`web` p99", "800 ms", "peak 800 ms at 10–10.5 s", None),
+        ("`db` mean wait", "0 s", "24 % busy", None),
+    ]
+
+
+def test_failed_journeys_are_not_added_to_their_requests():
+    found = lab.overview(depot_run())
+    failed = (depot_run().requests["outcome"] != "ok").sum()
+    assert figures_of(found)["failed requests"][1::2] == (str(failed), "bad")
+    assert found._card.details[0].endswith(f" {failed} requests of `lookups` and `orders` failed.")
+    assert "`parcels` mean wait" in figures_of(found)
+
+
+@pytest.mark.filterwarnings("ignore:Some figures only have bounds")
+def test_unknown_outcomes_leave_the_peak_and_the_failures_open():
+    found = lab.overview(of_durations([0.1, 999, "Broken", 0.5, *[0.1] * 96], until=100))
+    assert found.headline == "`web` p99 reached at least 500 ms. At least 1 `web` request failed."
+    assert figures_of(found)["failed requests"].value == "1–2"
+
+
+def test_data_without_outcomes_has_no_word_on_failures():
+    log = formats.read_calls(pl.DataFrame({"time": [1, 2], "duration": 1}), unit="s")
+    for found in map(lab.overview, (log, kinds.simpy_model())):
+        assert "fail" not in found.headline + str(list(figures_of(found)))
+        assert "p99" in found.headline
+    assert lab.overview(log).frame.select("failed", "error_rate").rows() == [(None, None)]
+    assert "time units" in lab.overview(kinds.simpy_model()).headline
+
+
+@pytest.mark.filterwarnings("ignore::UserWarning")  # the short run ends before its fault
+def test_several_runs_have_their_extremes():
+    runs = {"mid": kiosk_run(seconds=0.3), "low": kiosk_run(9, seconds=0.1), "high": kiosk_run()}
+    found = lab.overview(runs)
+    assert found.headline == (
+        "`web` p99 peaked at 500 ms in `high`, against 100 ms in `low`. "
+        "4 `web` requests failed in `mid`, against 0 in `low`."
+    )
+    assert [each.value for each in found._card.figures] == ["4", "0", "100 ms", "500 ms"]
+
+
+def test_text_has_the_tables_that_a_notebook_folds():
+    found = lab.overview(kiosk_run())
+    assert "4 ServiceDown" in str(found)
+    assert "4 ServiceDown" not in re.sub(r"(?s)<details.*</details>", "", found._repr_html_())
+    assert len(found._card.table.layout().numeric) == 7
