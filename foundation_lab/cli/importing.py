@@ -169,6 +169,7 @@ def import_files(
 
 def report_and_answer(recording: Recording, path: Path) -> None:
     """Write the report of imported telemetry, and print its answer."""
+    from foundation_lab.prose import plain
     from foundation_lab.reporting.findings.evidence import Evidence
     from foundation_lab.reporting.findings.opening import answer
     from foundation_lab.reporting.report import report_on_run
@@ -179,8 +180,8 @@ def report_and_answer(recording: Recording, path: Path) -> None:
     except FileExistsError as error:
         say(f"note: No report was written: {error}")
     card = answer(evidence).card
-    for line in (card.headline, *card.findings):
-        say(line)
+    for line in (card.headline, *card.details, *card.findings):
+        say(plain(line))
 
 
 def read_files(

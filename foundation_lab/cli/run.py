@@ -557,7 +557,8 @@ def _print_json(
     from foundation_lab.documents import text
     from foundation_lab.reporting.summary import for_json, summarise
 
-    verdicts = [block for block in blocks if getattr(block, "tone", None)]
+    anchors = {"answer", "evidence", "effects", "objectives"}
+    verdicts = [block for block in blocks if getattr(block, "anchor", None) in anchors]
     whole = {**for_json(summarise(recording)), "answer": text.render(verdicts)}
     print_json({**whole, "recording": _text(folder), "report": _text(page)})
 

@@ -35,11 +35,11 @@ def test_output_of_the_script_is_followed_by_the_bottleneck(run, tmp_path):
     done = run("clinic.py", "--seed", 4, "--", "--nurses", 3)
     own, answer = done.stdout.split("\n\n")[:2]
     assert (done.returncode, own) == (0, "opened with ['--nurses', '3']")
-    assert answer.startswith("The bottleneck is nurse (capacity 1, 50 % busy)")
-    assert "seed 4 · 120 units of model time" in done.stdout
+    assert answer.splitlines()[1].startswith("The bottleneck is `nurse` (capacity 1, 50 % busy)")
+    assert "seed 4 · 120 time units simulated" in done.stdout
     assert "nurse 2 50 % 0.5 0.25 15 28.5 " in " ".join(done.stdout.split())
     (page,) = tmp_path.glob("runs/clinic-4-*/report.html")
-    assert "The bottleneck is nurse" in page.read_text(encoding="utf-8")
+    assert "The bottleneck is <code>nurse</code>" in page.read_text(encoding="utf-8")
 
 
 def test_json_is_the_only_output_and_counts_from_the_warm_up(run):

@@ -159,7 +159,7 @@ def test_links_that_carry_no_message_are_ignored(tmp_path):
 
 def test_the_report_of_a_stalled_consumer_draws_its_messages(stalled):
     page = render(stalled("batch"))
-    assert {row["stream"]: row["p99"] for row in read_table(page, "overview")}["loader"] == "18.9 s"
+    assert {row["stream"]: row["p99"] for row in read_table(page, "totals")}["loader"] == "18.9 s"
 
 
 DATABASE = [{"key": "db.system", "value": {"stringValue": "postgresql"}}]

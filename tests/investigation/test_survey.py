@@ -75,7 +75,7 @@ def test_a_healthy_recording_has_no_period():
 def test_the_report_names_the_cause_and_counts_all_requests():
     page = render(shop(INCIDENT))
     assert "The cause is probably db" in page
-    assert read_table(page, "overview")[0]["count"] == f"{TRACES:,}"
+    assert read_table(page, "totals")[0]["count"] == f"{TRACES:,}"
 
 
 def test_the_report_loads_neither_times_nor_errors_of_all_inner_calls(monkeypatch):
@@ -101,7 +101,7 @@ def test_a_report_whose_requests_do_not_fit_is_that_of_a_sample(monkeypatch):
     monkeypatch.setattr(evidence, "free_bytes", lambda: 4e6)
     page = render(shop(INCIDENT))
     assert "This is a sample of 1 trace in 9." in page
-    count = int(read_table(page, "overview")[0]["count"].replace(",", ""))
+    count = int(read_table(page, "totals")[0]["count"].replace(",", ""))
     assert count == pytest.approx(TRACES / 9, rel=0.2)
 
 

@@ -33,7 +33,7 @@ def test_added_percentile_is_shown(shown, output):
 
 def test_added_percentile_is_in_the_overview_and_the_appendix(shown):
     appendix = shown["page"].partition('class="appendix"')[2]
-    assert read_table(shown["page"], "overview")[0]["p99.9"] == shown["true value"]
+    assert read_table(shown["page"], "totals")[0]["p99.9"] == shown["true value"]
     assert shown["true value"] in [row["p99.9"] for row in read_table(appendix, "durations")]
 
 

@@ -175,7 +175,7 @@ def check_alert_rules(notebook: nbformat.NotebookNode) -> None:
 def check_from_traces(notebook: nbformat.NotebookNode) -> None:
     """The learned workers wait for payments, and the rule fires only on Black Friday."""
     _, findings, _, _, percentiles, alerts = displayed(notebook)
-    assert "All 7 workers of orders were busy" in str(findings)
+    assert "was full for" in str(findings)
     assert "waited for payments.charge" in str(findings)
     error_rate = {tuple(row[:2]): row[3] for row in cells(percentiles)}
     p99 = {row[0]: row[-1] for row in cells(percentiles) if row[1] == "gateway_browse"}
@@ -198,7 +198,7 @@ def check_experiments(notebook: nbformat.NotebookNode) -> None:
 def check_simpy_clinic(notebook: nbformat.NotebookNode) -> None:
     """The nurses are the bottleneck, four are enough, and the intervals hold Erlang's waits."""
     recording, breakdown, _, figure, waits, found = displayed(notebook)
-    assert "The bottleneck is nurse" in str(recording["text/html"])
+    assert "The bottleneck is nurse" in re.sub("<.*?>", "", str(recording["text/html"]))
     assert "51 % of" in str(breakdown[FIGURE])
     assert "x_ray" in views(notebook)[0]
     assert FIGURE in figure

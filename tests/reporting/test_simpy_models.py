@@ -55,14 +55,14 @@ def test_bottleneck_is_the_longest_queue_and_not_the_busiest_resource():
     found = answer_of(recording)
     assert (found.card.headline, found.is_trouble) == (
         (
-            "The bottleneck is nurse (capacity 1, 50 % busy): requests waited 15 time units on "
-            "average (p95 28.5); waits attributed to it make up 14.3 % of the time "
-            "observed in processes and at resources."
+            "The bottleneck is `nurse` (capacity 1, 50 % busy): requests waited 15 time units on "
+            "average (p95 28.5)."
         ),
         False,
     )
+    assert "`nurse` is 14.3 % of the time observed" in found.card.details[0]
     lines = dict(reasons(Evidence(recording)))
-    assert lines["Busiest"] == "porter (capacity 1, 100 % busy)."
+    assert lines["Busiest"] == "`porter` (capacity 1, 100 % busy)."
 
 
 @pytest.mark.parametrize(
@@ -71,14 +71,14 @@ def test_bottleneck_is_the_longest_queue_and_not_the_busiest_resource():
         ({"visits": {"bed": [(0, 500)] * 12}}, "11 still waiting at the end", True),
         ({"visits": {"bed": [(0, 30)]}}, "No request had to wait", False),
         ({"visits": {"bed": [(0, 50), (49, 50)]}}, "There is no bottleneck", False),
-        ({"visits": CLINIC, "gets": 20}, "bottleneck is unknown.*store shelf: ", False),
+        ({"visits": CLINIC, "gets": 20}, "bottleneck is unknown.*store `shelf`: ", False),
         ({"visits": {}}, "no resource, store or container; 1 of its processes ended", False),
         ({"visits": CLINIC, "warm_up": 200}, "ended at 120, within its warm-up of 200", True),
     ],
 )
 def test_answer_says_what_the_figures_support(model, text, is_trouble):
     found = answer_of(recorded(**model))
-    assert re.search(text, found.card.headline)
+    assert re.search(text, " ".join([found.card.headline, *found.card.details]))
     assert found.is_trouble == is_trouble
 
 
@@ -110,8 +110,8 @@ def test_page_opens_with_the_bottleneck_and_names_no_seconds(shown):
     recording = recorded(CLINIC)
     html = shown(recording)
     text = re.sub(r"(?s)<(style|script).*?</\1>|<.*?>", " ", html)
-    assert "120 units of model time" in text
-    assert "The bottleneck is nurse" in text
+    assert "120 time units simulated" in text
+    assert re.search("The bottleneck is +nurse", text)
     assert not re.search(r"second|\d\s(m?s|min)\b|No request ended", f"{text} {recording!r}")
 
 
@@ -148,9 +148,9 @@ def ward(wait_for_a_bed, **options):
 )
 def test_bottleneck_has_a_reservation_if_processes_wait_longer_for_plain_events(wait):
     run = ward(lambda env, bed: (each for each in wait(env, bed)))
-    text, _ = finding(run)
-    assert text.startswith("among SimPy's resources, the bottleneck is desk")
-    assert "wait longer for plain events (patient: 10 time units on average)" in text
+    text = "; ".join(finding(run)[0])
+    assert text.startswith("among SimPy's resources, the bottleneck is `desk`")
+    assert "wait longer for plain events (`patient`: 10 time units on average)" in text
     assert model_processes(run)[0].mean_event_queue == (11 + 10 + 9) / 20
 
 
@@ -163,8 +163,8 @@ def test_bottleneck_has_a_reservation_if_processes_wait_longer_for_plain_events(
     ids=["working", "short"],
 )
 def test_bottleneck_has_no_reservation_for_short_waits(wait):
-    text, _ = finding(ward(lambda env, bed: (each for each in wait(env, bed))))
-    assert text.startswith("the bottleneck is desk")
+    text = "; ".join(finding(ward(lambda env, bed: (each for each in wait(env, bed))))[0])
+    assert text.startswith("the bottleneck is `desk`")
     assert "plain events" not in text
 
 
@@ -175,8 +175,8 @@ def test_bottleneck_has_a_reservation_if_processes_still_wait_for_plain_events()
         line.append(env.event())
         yield line[-1]
 
-    text, _ = finding(ward(wait_in_line))
-    assert "wait longer for plain events (patient: 18 time units on average)" in text
+    text = "; ".join(finding(ward(wait_in_line))[0])
+    assert "wait longer for plain events (`patient`: 18 time units on average)" in text
 
 
 def test_process_that_has_stopped_for_ever_does_not_wait():
@@ -197,17 +197,15 @@ def test_waits_for_plain_events_count_from_the_warm_up():
         (
             stores.overloaded,
             (
-                "The bottleneck is it (a queue): taken items "
-                "waited 24.5 time units on average (p95 46.5), 50 still waiting at the end; "
-                "waits attributed to it make up 96.2 % of the time "
-                "observed in processes and at resources."
+                "The bottleneck is `it` (a queue): taken items "
+                "waited 24.5 time units on average (p95 46.5), 50 still waiting at the end."
             ),
             "queue",
             "100 items, 50 still waiting",
         ),
         (
             stores.numbered_beds,
-            "No request had to wait; the busiest resource is it (a pool of 2, 74.5 % busy).",
+            "No request had to wait; the busiest resource is `it` (a pool of 2, 74.5 % busy).",
             "pool",
             "74.5 % of 2 busy",
         ),

@@ -95,7 +95,7 @@ RUNS = {
 
 def test_page_includes_drained_work_everywhere():
     page = render(exports())
-    assert read_table(page, "overview")[0]["p99"] == "30 s"
+    assert read_table(page, "totals")[0]["p99"] == "30 s"
     assert columns_of(exports(), "clients")["p99"] == [pytest.approx(30)]
     assert " 10 " in dict(reasons(Evidence(exports())))["Slowest request"]
 

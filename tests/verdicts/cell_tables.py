@@ -9,6 +9,7 @@ from collections import Counter
 from statistics import fmean
 
 import numpy as np
+from bs4 import BeautifulSoup
 
 from tests.verdicts.oracle import LIMIT
 from tests.verdicts.sentences.figures import PATTERNS, Figure, UntrueError, require
@@ -27,15 +28,15 @@ NOT_READ = (
 def untruths_of_cell(cell: str, scene: Scene) -> list[str]:
     """Return the untrue rows of a cell. `fault_rows` checks the fields behind its fault table."""
     cell = re.sub(rf"<details><summary[^>]*>(?:{'|'.join(NOT_READ)}) ·.*?</details>", "", cell)
-    tables, found, cell = [], [], re.sub("</?b>", "", cell).replace("&nbsp;", " ")
-    text = html.unescape(re.sub("</?code[^>]*>", "", cell))
+    tables, found, page = [], [], BeautifulSoup(cell.replace("&nbsp;", " "), "html.parser")
+    text = html.unescape(re.sub("</?(code|span|b)\\b[^>]*>", "", cell)).replace("\xa0", " ")
     scene.objections = dict(re.findall(r"No verdict on (.*?): (.*?)\.<", text))
-    for table in re.findall("<table.*?</table>", cell):
+    for table in page.select("table"):
         headings, *rows = (
-            [html.unescape(text) for text in re.findall(r"<t[hd] [^>]*>(.*?)</t[hd]>", row)]
-            for row in re.findall("<tr>(.*?)</tr>", table)
+            [each.text.replace("\xa0", " ") for each in row.select("th, td")]
+            for row in table.select("tr")
         )
-        if headings[0] not in {"fault", "during fault"}:
+        if headings[0] != "fault":
             tables.append((headings, rows))
     scene.error_rows = [
         (row[0], row[2]) for head, rows in tables if "error" in head for row in rows
@@ -81,6 +82,9 @@ def _check_budget(row, least, most):
 
 def stream_row(scene, row):
     tally = Tally.of(scene.run, *scene.stream(row["stream"]))
+    if isinstance(row["error rate"], str):  # `objective_row` checks the limit and its verdict
+        row["error rate"] = _value(re.split(" ?[✓✗]", row["error rate"])[0])
+    row["in flight"].equals(tally.count("open"))
     _check_metrics(row, tally, 0, scene.run.until, scene.run.until)
 
 

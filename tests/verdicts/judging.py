@@ -7,9 +7,11 @@ import re
 import warnings
 
 from foundation_lab import Aggregates, Recording, lab, reporting
+from tests.reporting.pages import read_table
 from tests.verdicts.case import LIMITS, NAMES, PERIODS, Case, Run, command, words
 from tests.verdicts.defects import DEFECTS
 from tests.verdicts.oracle import ENOUGH, LIMIT, LONG, UNTIL
+from tests.verdicts.sentences.figures import Figure
 
 STANDSTILL = "stalled at"
 
@@ -168,10 +170,10 @@ def _check_page_and_cell(run: Run) -> None:
     is_marked = 'id="objectives" class="bad"' in page
     expect("the page marks unmet objectives", is_marked != all_met, run)
     for client, success in run.recording.frame("clients").select("client", "success").rows():
-        row = re.search(rf" {client} ([\d,]+) ([\d,]+) ", words(page.split('id="overview"')[1]))
-        count, failed = (int(each.replace(",", "")) for each in row.groups())
-        agrees = abs(1 - failed / count - success) < 1e-9
-        expect("the overview agrees with the table of clients", agrees, row[0], run)
+        (row,) = (each for each in read_table(page, "totals") if each["stream"] == client)
+        share = re.split(" ?[✓✗]", row["error rate"].replace("\xa0", " "))[0]
+        agrees = Figure("share", share).fits(1 - success)
+        expect("the overview agrees with the table of clients", agrees, row, run)
     agrees = (STANDSTILL in run.cell) == (STANDSTILL in answer.text)
     expect("the cell agrees on a standstill", agrees, run.cell, answer)
 

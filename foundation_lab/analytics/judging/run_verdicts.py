@@ -20,8 +20,9 @@ from foundation_lab.analytics.objectives.indicators.doubts import (
     on_limits_beyond_the_run,
     on_unnamed_work,
 )
-from foundation_lab.analytics.objectives.table import UNITS, Check, ObjectiveTable, Setting
+from foundation_lab.analytics.objectives.table import MISSED, UNITS, Check, ObjectiveTable, Setting
 from foundation_lab.analytics.objectives.verdicts import label_of, objectives, subject_of, target_of
+from foundation_lab.documents.blocks import KeyFigure
 from foundation_lab.documents.card import Card
 from foundation_lab.documents.cells import Phrase, Strong, Worded
 from foundation_lab.documents.table import Column, Table
@@ -55,10 +56,11 @@ _OF_BUDGETS: Final = {
 
 
 class VerdictTable(NamedTuple):
-    """The verdicts of a run, formatted for display."""
+    """The verdicts of a run, formatted for display, with a key figure for each of its `misses`."""
 
     card: Card
     all_met: bool
+    misses: Sequence[KeyFigure]
 
 
 def verdict_table(
@@ -78,7 +80,17 @@ def verdict_table(
     if implied := [subject_of(each) for each in judged.verdicts[len(declared) :]]:
         note = f"the objectives imply the limit on {joined(implied)}"
         card = replace(card, footer=[note, *card.footer])
-    return VerdictTable(card, not judged.fails)
+    checks = (check_of(verdict, clock) for verdict in judged.verdicts)
+    misses = sorted(
+        (each for each in checks if each.is_miss), key=lambda one: -(one.budget_used or 1)
+    )
+    figures = [
+        KeyFigure(
+            each.target.subject, each.figure, f"objective {each.target.condition}", "bad", MISSED
+        )
+        for each in misses
+    ]
+    return VerdictTable(card, not judged.fails, figures)
 
 
 def _card_of(

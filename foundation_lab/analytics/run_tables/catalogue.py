@@ -12,7 +12,7 @@ from foundation_lab.analytics.description import Description, tabulate
 from foundation_lab.analytics.judging.run_verdicts import budget_table, table_of_verdicts
 from foundation_lab.analytics.judging.single_run import verdicts_of
 from foundation_lab.analytics.run_tables import agents, imports, incidents, periods, simpy_models
-from foundation_lab.analytics.run_tables.failures import Failure, failures
+from foundation_lab.analytics.run_tables.failures import Failure, failures, on_unfinished_failures
 from foundation_lab.analytics.run_tables.measures import summaries
 from foundation_lab.analytics.run_tables.origins import failures_by_origin
 from foundation_lab.analytics.run_tables.routes import Route, routes
@@ -26,6 +26,7 @@ from foundation_lab.documents.table import Table
 from foundation_lab.measures.metrics import COLUMNS
 from foundation_lab.recording.remembered import once_per_run
 from foundation_lab.recording.time_units import formatter_of, has_unknown_unit
+from foundation_lab.recording.work.kinds import MESSAGES, REQUESTS
 from foundation_lab.units.formatting import count_text
 from foundation_lab.units.values import COUNT, SECONDS, TEXT
 
@@ -48,6 +49,14 @@ _SHEETS: Final = {
     "protocols": "sessions",
 }
 """The tables whose sheet in a workbook has another name."""
+
+_OF_FINISHED_WORK: Final = {
+    **dict.fromkeys(("clients", "routes", "failures"), REQUESTS),
+    "queues": MESSAGES,
+}
+"""The tables that count only the failures within the run, and the work that they are of."""
+
+_WITH_WARM_UP: Final = {*_OF_FINISHED_WORK, "errors", "protocols"}
 
 _STREAMS: Final = Description(
     "Streams", f"stream, {metric_columns(('count', *COLUMNS, 'in_flight'))}", note=SUCCESSES_ONLY
@@ -73,6 +82,12 @@ def table_named(recording: Events, name: str) -> Table:
     table = _SOURCES[name].compute(recording)
     if recording.facts.files and recording.facts.unknown_outcomes:
         table = imports.without_outcomes(table)
+    if (kind := _OF_FINISHED_WORK.get(name)) and len(table):
+        table = replace(table, notes=[*table.notes, *on_unfinished_failures(recording, kind)])
+    if name in _WITH_WARM_UP and recording.facts.warm_up and len(table):
+        table = replace(
+            table, notes=[*table.notes, "unlike the verdict, this includes the warm-up"]
+        )
     if has_unknown_unit(recording) and any(each.unit == SECONDS for each in table.columns):
         table = replace(table, notes=[simpy_models.OWN_UNIT, *table.notes])
     return replace(table, name=table.name or _SHEETS.get(name, name))

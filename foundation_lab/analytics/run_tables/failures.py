@@ -2,18 +2,24 @@
 
 from __future__ import annotations
 
+import math
 from typing import ClassVar
 
 import msgspec
 import polars as pl
 
 from foundation_lab.analytics.description import Description, Time
+from foundation_lab.analytics.streams.ledger import items_of
+from foundation_lab.measures.items import State
+from foundation_lab.measures.periods import started_in
 from foundation_lab.recording.events import Events
 from foundation_lab.recording.remembered import once_per_run
 from foundation_lab.recording.spans import with_service
 from foundation_lab.recording.texts.redaction import shown_errors
 from foundation_lab.recording.unknown_outcomes import HAS_FAILED
+from foundation_lab.recording.work.kinds import Kind, work_named
 from foundation_lab.telemetry.pattern import StoredName
+from foundation_lab.units.formatting import count_text, joined
 
 _MOST_GROUPS = 50
 
@@ -88,6 +94,27 @@ def failures(recording: Events) -> Failures:
     rest = grouped.slice(_MOST_GROUPS)
     groups = tuple(Failure(**row) for row in grouped.head(_MOST_GROUPS).iter_rows(named=True))
     return Failures(groups, rest.height, int(rest["count"].sum()))
+
+
+def on_unfinished_failures(recording: Events, kind: Kind) -> list[str]:
+    """Return a clause that leads from the failures that events record to those that results count.
+
+    Work that was in flight at the end is followed, and may then fail or never finish. No event of
+    the recording shows that, so a table of events or of finished work has fewer failures.
+    """
+    work, warm_up = work_named(recording, kind.name), recording.facts.warm_up
+    if work.unfinished.is_empty():
+        return []
+    period = (-math.inf if warm_up is None else warm_up, math.inf)
+    items = started_in(items_of(work), recording.horizon, *period)
+    late, stuck = (int(items.is_in(state).sum()) for state in (State.LATE_FAILED, State.STUCK))
+    if not (late or stuck):
+        return []
+    fates = [f"{late:,} failed after the run"] * (late > 0) + [f"{stuck:,} never finished"] * (
+        stuck > 0
+    )
+    total = count_text(items.failures + late + stuck, f"failed {kind.noun}")
+    return [f"of the {kind.plural} in flight at the end, {joined(fates)}, which makes {total}"]
 
 
 def _errors(recording: Events, event: str) -> pl.DataFrame | None:

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 import polars as pl
 
+from foundation_lab.analytics.run_tables.failures import on_unfinished_failures
 from foundation_lab.analytics.streams.streams import streams_of
 from foundation_lab.documents.table import Table
 from foundation_lab.recording.texts.redaction import shown_errors
@@ -32,7 +33,9 @@ def failures_by_origin(recording: Events) -> Table:
     rows: list[tuple[Any, ...]] = []
     notes = ["Shares are relative to all finished work in the stream."]
     for work, names in _works(recording):
-        if overdue := work.overdue_text:
+        if unfinished := on_unfinished_failures(recording, work.kind):
+            notes += unfinished
+        elif overdue := work.overdue_text:
             notes.append(f"In addition, {overdue} never finished.")
         if not have_failed(work.timings).any():
             continue

@@ -48,6 +48,7 @@ from foundation_lab.analytics.usage.history import (
 )
 from foundation_lab.analytics.usage.statistics import Figures
 from foundation_lab.analytics.usage.time_in_system import TimeInSystem
+from foundation_lab.prose import code
 from foundation_lab.recording.call_roles import leaf_kinds, resource_kinds
 from foundation_lab.telemetry.resource_facts import GRANTED, UNDECLARED, WAITING, WITHDRAWN
 from foundation_lab.telemetry.store_facts import QUEUE
@@ -73,12 +74,14 @@ class Bottleneck(msgspec.Struct, frozen=True):
         clauses: Remarks for the reader; if `resource` is ``None``, the reason why it is unknown.
         share: The share of the time in the system that is spent in the waits that it causes;
             ``None`` if the recording does not say when work began and ended.
+        chain: The one of the `clauses` that says who else it holds up. JSON omits it.
     """
 
     resource: str | None = None
     waits_for: dict[str, str] = {}
     clauses: tuple[str, ...] = ()
     share: float | None = None
+    chain: str | None = None
 
 
 class _Evidence(NamedTuple):
@@ -98,7 +101,7 @@ def unknown_use(history: History, figures: Figures) -> Bottleneck | None:
     if not is_unknown.any():
         return None
     name = history.resources[is_unknown.argmax()].name
-    return Bottleneck(None, {}, (f"the recording does not say how busy {name} was",))
+    return Bottleneck(None, {}, (f"the recording does not say how busy {code(name)} was",))
 
 
 def unless_in_doubt(
@@ -119,7 +122,7 @@ def unless_in_doubt(
     if unclear.max(initial=0) <= rival:
         return found
     name = resources[int(unclear.argmax())].name
-    reason = f'the store {name} does not declare its role as "queue", "pool" or "stock"'
+    reason = f'the store {code(name)} does not declare its role as "queue", "pool" or "stock"'
     return Bottleneck(None, {}, (reason,))
 
 
@@ -182,13 +185,14 @@ def find_bottleneck(
     evidence = _Evidence(queues, causes, busy, NEGLIGIBLE * (total + lost.sum()))
     is_rival = _is_rival(history, found, replicas())
     if (other := _other_suspect(found, evidence, is_rival)) is not None:
-        reason = f"the evidence points to both {names[found]} and {names[other]}"
+        reason = f"the evidence points to both {code(names[found])} and {code(names[other])}"
         return Bottleneck(None, waits_for, (reason,))
-    clauses += _longest_held_up(history, found, evidence)
+    chain = _longest_held_up(history, found, evidence)
+    clauses += chain
     if who is not None and found not in causes:
         clauses += _second_limit(history, period, who, found, links.get(found, []))
     share = float(waited[(roots == found) & (queues > 0)].sum() / total) if of_work else None
-    return Bottleneck(names[found], waits_for, tuple(clauses), share)
+    return Bottleneck(names[found], waits_for, tuple(clauses), share, *chain)
 
 
 def _charged(queues: Array, causes: dict[int, Link]) -> tuple[Array, Array]:
@@ -311,7 +315,7 @@ def _longest_held_up(history: History, found: int, evidence: _Evidence) -> list[
     behind = [each for each in causes if _root(each, causes) == found and queues[each]]
     if not behind:
         return []
-    names = [each.name for each in history.resources]
+    names = [code(each.name) for each in history.resources]
     outer = max(behind, key=lambda each: queues[each])
     clause = _cause_text(history.resources[outer], causes[outer], names)
     is_direct = causes[outer].inner == found
@@ -319,7 +323,7 @@ def _longest_held_up(history: History, found: int, evidence: _Evidence) -> list[
 
 
 def _cause_text(outer: Resource, link: Link, names: list[str]) -> str:
-    name = outer.name
+    name = code(outer.name)
     if not link.blocked:
         return f"the waits at {name} depend on {names[link.inner]}"
     share = share_text(round(link.blocked, 2))
@@ -343,7 +347,7 @@ def _second_limit(
     may_wait = is_busy & ~_is_leaf(history)
     theirs = links_of_holders(history, period, who, may_wait) if may_wait.any() else {}
     return [
-        f"its holders also need {history.resources[link.inner].name}, "
+        f"its holders also need {code(history.resources[link.inner].name)}, "
         f"which is {share_text(link.utilisation)} busy then"
         for link in busy
         if not any(back.inner == found and back.blocked for back in theirs.get(link.inner, []))

@@ -17,14 +17,17 @@ from foundation_lab.analytics.calls.session_example import (
     overdue_sessions,
     role_of,
 )
+from foundation_lab.analytics.run_tables.failures import on_unfinished_failures
 from foundation_lab.analytics.run_tables.protocols import protocols
 from foundation_lab.analytics.run_tables.tokens import failed_calls
 from foundation_lab.analytics.streams.account import requests_in
+from foundation_lab.prose import code
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.sessions.absences import absences
 from foundation_lab.recording.sessions.labels import ending_text, noun_for
 from foundation_lab.recording.sessions.table import TOO_LATE, later_ends, open_sessions, sessions_of
 from foundation_lab.recording.texts.secrets import without_secrets
+from foundation_lab.recording.work.kinds import SESSIONS
 from foundation_lab.telemetry.events import agent, coordination, fault
 from foundation_lab.units.formatting import count_text, duration_text
 
@@ -104,7 +107,8 @@ def _failed(recording: Recording) -> list[str]:
     texts = [
         f"{_counted(count, protocol)} {ending_text(error)}" for (protocol, error), count in common
     ]
-    share = f"{len(failed):,} of {count_text(len(sessions), 'session')}"
+    noun = "finished session" if on_unfinished_failures(recording, SESSIONS) else "session"
+    share = f"{len(failed):,} of {count_text(len(sessions), noun)}"
     scope = _scope(recording, failed["time"])
     return [without_secrets(f"{share} of agents failed {scope} ({', '.join(texts)})")]
 
@@ -128,9 +132,9 @@ def _how(recording: Recording) -> str:
 
 
 def _counted(count: int, protocol: str) -> str:
-    """Return words such as ``3 votes``, or ``3 sessions of swim`` for a user's own protocol."""
+    """Return words such as ``3 votes``, or "3 sessions of `swim`" for a user's own protocol."""
     noun = noun_for([protocol])
-    return count_text(count, noun) + (f" of {protocol}" if noun == "session" else "")
+    return count_text(count, noun) + (f" of {code(protocol)}" if noun == "session" else "")
 
 
 def _left_open(recording: Recording) -> list[str]:
@@ -172,6 +176,7 @@ def _failures(recording: Recording, noun: str) -> str:
                 others = count_text(len(completed), f"successful {noun}")
                 sentence += f", and in {completed[column].sum():,} of {others}"
             sentences.append(sentence)
+    sentences += (each.capitalize() for each in on_unfinished_failures(recording, SESSIONS))
     return without_secrets(" ".join(f"{each}." for each in sentences))
 
 

@@ -63,7 +63,9 @@ def other_trouble(evidence: Evidence, stated: Collection[str] = ()) -> list[str]
     if given_up and MESSAGES.name not in stated:
         queues = f"the queue{'s' * (len(given_up) > 1)} {_names(given_up)}"
         found.append(f"{queues} gave up on {count_text(sum(given_up.values()), 'message')}")
-    if alerts := [f"{each.rule} at {run.clock.text(each.start)}" for each in incidents.alerts(run)]:
+    if alerts := [
+        f"{code(each.rule)} at {run.clock.text(each.start)}" for each in incidents.alerts(run)
+    ]:
         found.append(f"{count_text(len(alerts), 'alert')} fired ({listed(alerts, ', ')})")
     if undelivered := sum(each.undelivered for each in incidents.notifiers(run)):
         found.append(f"{count_text(undelivered, 'notification')} did not arrive")

@@ -24,6 +24,8 @@ from foundation_lab.analytics.analyses.correlations import analysis as correlati
 from foundation_lab.analytics.analyses.slow_spans import Slowdown, has_inner_spans, slowdowns
 from foundation_lab.analytics.explore.dispatch import survey_of
 from foundation_lab.analytics.explore.query import Query
+from foundation_lab.analytics.overview.api import overview_of_run
+from foundation_lab.analytics.overview.runs import Purpose
 from foundation_lab.analytics.streams.end_to_end import (
     leading_streams,
     longer_journeys,
@@ -45,6 +47,7 @@ from foundation_lab.telemetry.pattern import StoredName
 
 if TYPE_CHECKING:
     from foundation_lab.analytics.explore.result import Analysis
+    from foundation_lab.analytics.overview.result import Overview
     from foundation_lab.analytics.traces.requests import Example
     from foundation_lab.investigation.searched_import import SearchedImport
     from foundation_lab.recording.recording import Recording
@@ -82,6 +85,7 @@ class Evidence:
         recording: The run or the import.
         may_call_function: Whether a model function may be called to measure its faults.
         most_repeated_events: The largest run that is repeated for that; by default as in a report.
+        purpose: Where the `overview` is shown.
     """
 
     def __init__(
@@ -90,9 +94,11 @@ class Evidence:
         *,
         may_call_function: bool = True,
         most_repeated_events: int | None = None,
+        purpose: Purpose = Purpose.REPORT,
     ) -> None:
         self.recording = recording
         self.may_call_function = may_call_function
+        self.purpose = purpose
         self._most_repeated_events = most_repeated_events
 
     @cached_property
@@ -152,6 +158,11 @@ class Evidence:
     def has_streams(self) -> bool:
         """Whether there is work for the analyses."""
         return self.has_latencies or self.has_entities
+
+    @cached_property
+    def overview(self) -> Overview | None:
+        """The result of `lab.overview`, unless the run has no work."""
+        return overview_of_run(self.recording, self.purpose)
 
     @cached_property
     def percentiles(self) -> Analysis:

@@ -9,8 +9,11 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING, Final
 
+from foundation_lab.analytics.fault_effects.degradation import TOLERANCE
 from foundation_lab.analytics.judging.single_run import verdict_on
+from foundation_lab.documents.blocks import KeyFigure
 from foundation_lab.documents.card import Card
+from foundation_lab.documents.cells import movement
 from foundation_lab.investigation.metric_levels import course_of_metrics
 from foundation_lab.investigation.request_totals import totals_of
 from foundation_lab.investigation.result import (
@@ -19,8 +22,9 @@ from foundation_lab.investigation.result import (
     further_clues,
 )
 from foundation_lab.investigation.sources.freezes import STOOD_STILL
-from foundation_lab.prose import Verbatim, plain, sentence
+from foundation_lab.prose import Verbatim, sentence
 from foundation_lab.recording.schema import SAMPLE
+from foundation_lab.recording.time_units import formatter_of
 from foundation_lab.recording.work import checks
 from foundation_lab.recording.work.kinds import MESSAGES, REQUESTS, kind_named, work_named
 from foundation_lab.reporting.findings import changes
@@ -34,7 +38,8 @@ from foundation_lab.reporting.findings.requests import (
     overall,
 )
 from foundation_lab.reporting.findings.wording import Answer, Line
-from foundation_lab.units.formatting import duration_text, share_text
+from foundation_lab.units.formatting import count_text, duration_text, share_text
+from foundation_lab.units.values import SECONDS, SHARE
 
 if TYPE_CHECKING:
     from foundation_lab.reporting.findings.evidence import Evidence
@@ -44,10 +49,18 @@ _MOST_LATE_REQUESTS: Final = 3
 few may be the last requests of the period itself, and do not show a recovery."""
 
 
+_OF_INCIDENT: Final = (
+    ("errors", "error rate", SHARE),
+    ("p50", "p50", SECONDS),
+    ("p99", "p99", SECONDS),
+)
+
+
 def answer(evidence: Evidence) -> Answer:
     """Return what went wrong, when, and which service is probably the cause."""
     run, found = evidence.recording, evidence.search.found
-    other = [*map(plain, other_trouble(evidence)), *_failed_checks(evidence)]
+    other = [*other_trouble(evidence), *_failed_checks(evidence)]
+    details: list[str] = []
     findings: list[str] = []
     if found.start is None:
         headline, is_trouble = _without_incident(evidence, other)
@@ -55,15 +68,20 @@ def answer(evidence: Evidence) -> Answer:
         headline, is_trouble = found.headline, True
         if _is_only_a_rise(evidence):
             headline = sentence(_rises(evidence)[0])
-        findings += [Verbatim(each) for each in found.sentences[1:] if each != UNKNOWN_OUTCOMES]
-        findings += map(sentence, [*_trouble_at_other_times(evidence), *other])
+        on_cause = {*found._answer(), found.overdue}
+        for each in found.sentences[1:]:
+            if each != UNKNOWN_OUTCOMES:
+                (details if each in on_cause else findings).append(Verbatim(each))
+        details += map(sentence, [*_trouble_at_other_times(evidence), *other])
 
     if run.facts.unknown_outcomes:
         headline += f" {UNKNOWN_OUTCOMES}"
     elif evidence.requests.is_empty() and (totals := totals_of(run)):
         headline = f"{headline} {sentence(totals.text)}" if is_trouble else sentence(totals.text)
         is_trouble |= totals.failed > USUAL_FAILURES * totals.requests
-    return Answer(Card(headline, findings=[*findings, *changes.headlines(evidence)]), is_trouble)
+    findings += changes.headlines(evidence)
+    card = Card(headline, details=details, findings=findings, figures=_figures(evidence))
+    return Answer(card, is_trouble)
 
 
 def reasons(evidence: Evidence) -> list[Line]:
@@ -85,6 +103,31 @@ def reasons(evidence: Evidence) -> list[Line]:
         lines += described(evidence.examples[0], "Slowest request", found.clock)
         lines += _slow_in_period(evidence)
     return lines
+
+
+def _figures(evidence: Evidence) -> list[KeyFigure]:
+    """Return how all requests fared in the worst incident, and how long it lasted."""
+    found, write = evidence.search.found, formatter_of(evidence.recording)
+    if found.start is None or found.end is None or _is_only_a_rise(evidence):
+        return []
+    if not (found.during.total and found.before.total):
+        return []
+    figures = []
+    for field, label, unit in _OF_INCIDENT[not found.has_outcomes :]:
+        usual, value = getattr(found.before, field), getattr(found.during, field)
+        if usual is None or value is None:
+            continue
+        figure = KeyFigure(
+            f"{label} in the incident",
+            write.value(value, unit),
+            f"from {write.value(usual, unit)}",
+        )
+        # A rise that comparisons would tolerate is no harm.
+        if value > max((1 + TOLERANCE) * usual, USUAL_FAILURES * (unit == SHARE)):
+            figure = figure._replace(tone="bad", mark=movement(usual, value, unit))
+        figures.append(figure)
+    length = write.value(found.end - found.start, SECONDS)
+    return [*figures, KeyFigure("duration", length, count_text(found.during.total, "request"))]
 
 
 def _without_incident(evidence: Evidence, other: list[str]) -> tuple[str, bool]:

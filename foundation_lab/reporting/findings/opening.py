@@ -12,6 +12,7 @@ from foundation_lab.recording.failures.cautions import cautions_on_failures
 from foundation_lab.recording.missing_data import gaps_in
 from foundation_lab.reporting.findings import agents, simulations
 from foundation_lab.reporting.findings.components import busy_workers
+from foundation_lab.reporting.findings.simulations import MOST_DEFECTS
 
 if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
@@ -31,11 +32,17 @@ def answer(evidence: Evidence) -> Answer:
         found = imports.answer(evidence)
     else:
         found = simulations.answer(evidence)
+    card = found.card
+    if not card.figures and evidence.overview is not None:
+        own = evidence.overview._card
+        card = replace(card, figures=own.figures, cautions=[*card.cautions, *own.cautions])
     # An analysis may repeat a caution on the data, but without its advice.
     cautions: dict[str, str] = {}
-    for each in (*gaps_in(run.facts).values(), *cautions_on_failures(run), *found.card.cautions):
+    for each in (*gaps_in(run.facts).values(), *cautions_on_failures(run), *card.cautions):
         cautions.setdefault(statement_of(each), each)
-    card = replace(found.card, cautions=list(cautions.values()), advisories=advisories_on(run))
+    for defect in run.facts.defects[:MOST_DEFECTS] if not evidence.is_searched else ():
+        cautions.pop(defect.text, None)
+    card = replace(card, cautions=list(cautions.values()), advisories=advisories_on(run))
     return found._replace(card=card)
 
 

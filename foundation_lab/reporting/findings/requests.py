@@ -7,9 +7,11 @@ from typing import TYPE_CHECKING, Final
 
 import polars as pl
 
-from foundation_lab.measures.items import Items
+from foundation_lab.analytics.run_tables.failures import on_unfinished_failures
+from foundation_lab.measures.items import ROUNDING, Items
 from foundation_lab.measures.measure import Metrics, measure_stream
 from foundation_lab.measures.metrics import KEY_PERCENTILES, METRICS
+from foundation_lab.prose import Verbatim, code, sentences
 from foundation_lab.recording.texts.redaction import shown_errors
 from foundation_lab.recording.traces.attributes import with_routes
 from foundation_lab.recording.traces.failures import with_root_errors, with_roots_of_requests
@@ -92,10 +94,28 @@ def errors(evidence: Evidence, rows: pl.DataFrame) -> list[Line]:
     """Return the most frequent errors in these rows, with their counts."""
     failed = rows.filter(FAILED)  # a 404 that counts as ok keeps its status
     shown = _errors_of(evidence, REQUESTS, failed).drop_nulls()
-    if shown.is_empty():
+    return [("Errors", f"{_counted(shown)}.")] if len(shown) else []
+
+
+def all_errors(evidence: Evidence) -> list[Line]:
+    """Return where the failed requests of the overview began to fail, and what clients saw."""
+    run, rows = evidence.recording, evidence.requests
+    start = pl.col("time") - pl.col("duration").fill_null(0)
+    if run.facts.warm_up is not None:
+        rows = rows.filter(start >= run.facts.warm_up - ROUNDING)
+    if (failed := rows.filter(FAILED, start >= run.horizon[0] - ROUNDING)).is_empty():
         return []
-    counts = sorted(shown.value_counts().rows(), key=lambda row: (-row[1], row[0]))
-    return [("Errors", f"{listed([f'{name} ({count:,})' for name, count in counts], ', ')}.")]
+    origins = _origins(evidence, REQUESTS, failed)
+    seen = shown_errors(failed["error"], run.facts).fill_null(failed["outcome"])
+    clauses = [Verbatim(f"{_counted(_named(origins).fill_null(seen))}.")]
+    if (origins["error"] != seen).any():
+        clauses.append(Verbatim(f"Clients saw {_counted(seen)}."))
+    return [("Errors", sentences([*clauses, *on_unfinished_failures(run, REQUESTS)]))]
+
+
+def _counted(errors: pl.Series) -> str:
+    counts = sorted(errors.value_counts().rows(), key=lambda row: (-row[1], row[0]))
+    return listed([f"{name} ({count:,})" for name, count in counts], ", ")
 
 
 def failing_route(evidence: Evidence) -> str | None:
@@ -115,7 +135,7 @@ def failing_route(evidence: Evidence) -> str | None:
         return None
     part = "all" if failed == all_failures else f"{failed:,}"
     often = f"which failed in {share_text(failed / total)} of its requests"
-    return f"{part} of the {all_failures:,} failures are of {route}, {often}"
+    return f"{part} of the {all_failures:,} failures are of {code(route)}, {often}"
 
 
 def described(example: Example, heading: str, clock: Clock) -> list[Line]:
@@ -126,16 +146,25 @@ def described(example: Example, heading: str, clock: Clock) -> list[Line]:
 
 def _errors_of(evidence: Evidence, kind: Kind, failed: pl.DataFrame) -> pl.Series:
     """Return the error of each failed row; of a simulated request, its root with the service."""
-    facts = evidence.recording.facts
+    return _named(_origins(evidence, kind, failed))
+
+
+def _named(origins: pl.DataFrame) -> pl.Series:
+    names = {name: code(name) for name in origins["service"].drop_nulls().unique()}
+    at_service = pl.concat_str("error", pl.col("service").replace(names), separator=" at ")
+    return origins.select(pl.coalesce(at_service, "error")).to_series()
+
+
+def _origins(evidence: Evidence, kind: Kind, failed: pl.DataFrame) -> pl.DataFrame:
+    """Return the `error` with which each row began to fail, and its `service` if that is known."""
+    facts, unknown = evidence.recording.facts, pl.lit(None, pl.String)
     if evidence.is_searched or kind != REQUESTS or len(failed) > _MOST_TRACED:
-        return shown_errors(failed["error"], facts)
+        return failed.select(error=shown_errors(failed["error"], facts), service=unknown)
     if "service" not in failed.columns:
-        unknown = pl.lit(None, pl.String)
         failed = with_root_errors(evidence.recording, failed.with_columns(service=unknown))
     elif "root_error" not in failed.columns:
         failed = with_roots_of_requests(evidence.recording, failed)
     # An error that the client's own code raised has no service to name.
     service = pl.when(pl.col("root_service").ne_missing(pl.col("service"))).then("root_service")
-    error = pl.lit(shown_errors(failed["root_error"].fill_null(failed["error"]), facts))
-    named = pl.coalesce(pl.concat_str(error, service, separator=" at "), error)
-    return failed.select(named.alias("error")).to_series()
+    error = shown_errors(failed["root_error"].fill_null(failed["error"]), facts)
+    return failed.select(error=error, service=service.cast(pl.String))

@@ -13,18 +13,21 @@ from foundation_lab.analytics.analyses import slow_spans
 from foundation_lab.analytics.calls.idle_agents import silence
 from foundation_lab.analytics.explore.journey_cautions import cautions_on_journeys
 from foundation_lab.analytics.objectives.judge import TOO_LONG
+from foundation_lab.analytics.overview.wording import summary
 from foundation_lab.analytics.run_tables import incidents, waiting
 from foundation_lab.analytics.run_tables.simpy_models import model_resources
 from foundation_lab.analytics.run_tables.usage import service_usage
 from foundation_lab.analytics.streams.account import requests_in
-from foundation_lab.analytics.streams.end_to_end import leading_streams
+from foundation_lab.analytics.streams.end_to_end import is_derived, leading_streams
 from foundation_lab.analytics.streams.ledger import items_of
 from foundation_lab.analytics.usage.reading import bottleneck_of
 from foundation_lab.documents.card import Card
+from foundation_lab.experiments.impact.ranking import leading_row
 from foundation_lab.experiments.impact.table import fault_card, reaction_lines
 from foundation_lab.experiments.impact.wording import noun_of
 from foundation_lab.measures.items import State
-from foundation_lab.prose import code, sentence
+from foundation_lab.prose import code, sentence, sentences
+from foundation_lab.recording.overview import cautions_on_run
 from foundation_lab.recording.schema import COUNTEREXAMPLE
 from foundation_lab.recording.time_units import formatter_of
 from foundation_lab.recording.work.kinds import REQUESTS, Work, main_work
@@ -37,8 +40,8 @@ from foundation_lab.reporting.findings.problems import (
     losses_in,
     problems_of,
 )
-from foundation_lab.reporting.findings.requests import described, errors
-from foundation_lab.reporting.findings.wording import LISTED, Answer, Line
+from foundation_lab.reporting.findings.requests import all_errors, described
+from foundation_lab.reporting.findings.wording import LISTED, Answer, Line, listed
 from foundation_lab.units.formatting import count_text, duration_text, share_text
 
 if TYPE_CHECKING:
@@ -49,7 +52,7 @@ if TYPE_CHECKING:
 _MAJORITY: Final = 0.5
 """A bottleneck below this utilisation and share of the latency has headroom."""
 
-_MOST_DEFECTS: Final = 2
+MOST_DEFECTS: Final = 2
 """The number of defects that open the report. The rest are cautions."""
 
 _SYMPTOMS: Final = {
@@ -72,37 +75,37 @@ def answer(evidence: Evidence) -> Answer:
     """Lead with a defect, a harmful fault or another problem, in this order."""
     run, faults = evidence.recording, evidence.faults
     defects, trouble, remarks = _defects(run), _trouble(evidence), _remarks(evidence)
+    card = _with_faults(evidence) if faults.findings else _without_faults(evidence)
+    usual = [card.headline, *card.findings]
     if _is_about_a_model(evidence):
         bottleneck, has_backlog = waiting.finding(run, batch_queues(run))
         remarks = [*_unserved(run), *remarks]
         if has_backlog:
-            trouble.append(bottleneck)
+            trouble += bottleneck
+        elif card.headline or defects or trouble:
+            remarks.insert(0, sentences(bottleneck))
         else:
-            remarks.insert(0, bottleneck)
-        if evidence.has_entities and leading_streams(run) and not faults.findings:
-            remarks.insert(0, evidence.percentiles.headline)
+            usual = bottleneck
+    elif remarks and not (faults.findings or defects or trouble):
+        usual = [remarks.pop(0)]
 
-    card = _with_faults(evidence) if faults.findings else _without_faults(evidence)
     if faults.violations:
-        lines = [card.headline, *defects, *trouble, *remarks]
+        lines = [*usual, *defects, *trouble]
     elif faults.harms:
-        lines = [*defects, card.headline, *trouble, *remarks]
+        lines = [*defects, *usual, *trouble]
     elif faults.findings:
-        lines = [*defects, *trouble, card.headline, *remarks]
+        lines = [*defects, *trouble, *usual]
     else:
-        lines = [*defects, *trouble, *remarks] or [card.headline]
+        lines = [*defects, *trouble] or usual
 
-    stated = {defect.text for defect in run.facts.defects[:_MOST_DEFECTS]}
-    cautions = [
-        *(defect.text for defect in run.facts.defects),
-        *(check.note for check in run.facts._all_cautions),
-        *card.cautions,
-    ]
+    cautions = [*cautions_on_run(run.facts), *card.cautions]
     card = replace(
         card,
         headline=sentence(lines[0]),
-        findings=[*lines[1:], *card.findings, *unannounced(run)],
-        cautions=[caution for caution in cautions if caution not in {*stated, *defects}],
+        details=lines[1:],
+        findings=[*remarks, *unannounced(run)],
+        cautions=[caution for caution in cautions if caution not in defects],
+        figures=card.figures if lines[0] == card.headline else (),
     )
     return Answer(card, bool(defects or faults.harms or trouble))
 
@@ -116,7 +119,7 @@ def reasons(evidence: Evidence) -> list[Line]:
         lines += waiting.evidence(run, batch_queues(run))
         return [line for line in lines if line != ("Note", f"made by {run.facts.function}.")]
     if len(evidence.requests):
-        lines += errors(evidence, evidence.requests)
+        lines += all_errors(evidence)
     lines += components.lost_messages(run)
     if evidence.examples:
         # Drained requests count towards the percentiles, but their calls are not recorded.
@@ -126,14 +129,15 @@ def reasons(evidence: Evidence) -> list[Line]:
         note = f" Excludes {count_text(late, 'slower request')} that finished after the run."
         for heading, text in described(evidence.examples[0], "Slowest request", run.clock):
             lines.append((heading, text + note if late else text))
-    if narrowest := waiting.among_services(run):
-        lines.append(("Queueing" if _has_headroom(run) else "Bottleneck", f"{narrowest}."))
+    # The finding on workers says who waits for whom.
+    if clauses := waiting.among_services(run, with_chain=not components.busy_workers(run)):
+        lines.append(("Queueing" if _has_headroom(run) else "Bottleneck", sentences(clauses)))
     return lines
 
 
 def _defects(run: Recording) -> list[str]:
     lines = []
-    for defect in run.facts.defects[:_MOST_DEFECTS]:
+    for defect in run.facts.defects[:MOST_DEFECTS]:
         statement, heading, events = defect.text.partition(COUNTEREXAMPLE)
         lines += [statement, heading.lstrip() + events] if events else [statement]
     if run.facts.error is not None:
@@ -185,27 +189,41 @@ def _has_headroom(run: Recording) -> bool:
 def _with_faults(evidence: Evidence) -> Card:
     faults = evidence.faults
     card = fault_card(evidence.recording, faults.findings, faults.rows, faults.violations)
-    if not faults.obstacle:
-        return card
-    reason = f"no rerun shows the causes, because {faults.obstacle}"
+    card = replace(card, findings=[*card.findings, *_other_harms(evidence)])
     # The notebook summary is not expected to rerun the model.
-    return replace(card, footer=[*card.footer, reason]) if evidence.may_call_function else card
+    if not (faults.obstacle and evidence.may_call_function):
+        return card
+    return replace(
+        card, footer=[*card.footer, f"no rerun shows the causes, because {faults.obstacle}"]
+    )
+
+
+def _other_harms(evidence: Evidence) -> list[str]:
+    """Name the streams in trouble that the headline on the faults leaves to their table."""
+    faults = evidence.faults
+    if not faults.harms:
+        return []
+    lead = leading_row(evidence.recording, faults.rows)
+    rows = [row for row in faults.harms if row.group is not None and not is_derived(row.kind)]
+    lasting = {row.stream for row in rows if row.outcome == "not recovered"}
+    others = {row.stream: row.stream in lasting for row in rows if row.stream != lead.stream}
+    texts = [code(name) + " (not recovered)" * lasts for name, lasts in others.items()]
+    return [f"also affected: {listed(texts, ', ')}"] if texts else []
 
 
 def _without_faults(evidence: Evidence) -> Card:
     """Return the headline for a run in which nothing else stands out, and the cautions on it."""
     run = evidence.recording
     if _is_about_a_model(evidence):
-        if evidence.has_entities:
-            return Card("", cautions=evidence.percentiles._card.cautions)
-        return Card("", cautions=list(cautions_on_journeys(run, ())))
-    if not evidence.has_latencies:
+        if not evidence.has_entities:
+            return Card("", cautions=list(cautions_on_journeys(run, ())))
+        if not leading_streams(run):
+            return Card("")
+    elif not evidence.has_latencies:
         return Card(silence(run) or _nothing_ended(run))
-    if _does_nothing(evidence):
+    elif _does_nothing(evidence):
         return Card("no request took any time or called a service; call services with `yield from`")
-    card = evidence.percentiles._card
-    footer = ["no fault was injected"] if run.facts.is_simulated else []
-    return Card(card.headline, footer=footer, cautions=card.cautions, details=card.details)
+    return Card(summary(evidence.overview._runs) if evidence.overview else _nothing_ended(run))
 
 
 def _unserved(run: Recording) -> list[str]:

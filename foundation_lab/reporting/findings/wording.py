@@ -17,7 +17,10 @@ Line: TypeAlias = tuple[str, str]
 
 
 class Answer(NamedTuple):
-    """The opening of a report, and whether it reports trouble."""
+    """The opening of a report, and whether it reports trouble.
+
+    The `details` of its card are further trouble, and its `findings` are only worth knowing.
+    """
 
     card: Card
     is_trouble: bool

@@ -3,7 +3,7 @@
 Start with `sections`, which lists what each of these shows. The other modules return the blocks.
 
 - `request`: what was asked for, which each of them is given.
-- `verdicts`: the objectives, the opening and further findings.
+- `verdicts`: the opening, the findings, and the tables of faults and objectives.
 - `analyses`: the overview, the explanation of a violation, and the results of the other analyses.
 - `tables`, `figures`: the tables of components, and the interactive views and charts.
 - `source`: where the run came from, and how to reproduce it.

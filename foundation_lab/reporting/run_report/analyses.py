@@ -10,11 +10,9 @@ from typing import TYPE_CHECKING, Final
 
 from foundation_lab.analytics.analyses.breakdown.selection import leading_spans
 from foundation_lab.analytics.outcomes import Outcome
-from foundation_lab.analytics.run_tables.catalogue import table_named
+from foundation_lab.analytics.overview import tables
 from foundation_lab.documents.blocks import Figure, Paragraph, Role, Section
-from foundation_lab.documents.table import Table
 from foundation_lab.experiments.explain.problem import problem_named
-from foundation_lab.recording.objectives.stored import objectives_in
 from foundation_lab.reporting.findings import changes
 from foundation_lab.reporting.findings.faults import spare_reruns
 from foundation_lab.reporting.findings.wording import LISTED
@@ -35,7 +33,7 @@ _RESTATED: Final = (
 )
 
 _MOST_STREAMS: Final = 20
-"""The streams of an import that a notebook cell or the terminal lists."""
+"""The streams that a notebook cell or the terminal lists."""
 
 
 def result_of(analyse: Callable[[Recording], Result]) -> Callable[[Request], Iterator[Section]]:
@@ -68,24 +66,39 @@ def story(request: Request) -> Iterator[Section]:
     yield Section(result._title, blocks, anchor="explanation")
 
 
-def overview(request: Request) -> Iterator[Section]:
-    """Yield `lab.overview`, unless the run has no work."""
-    if (result := request.overview) is None:
-        return
-    if objectives_in(request.run.facts):  # its headline would repeat their verdicts
-        result = replace(result, _card=replace(result._card, headline=""))
-    yield _section(result, list(result._blocks()))
+def timeline(request: Request) -> Iterator[Section]:
+    """Yield the chart of `lab.overview`, unless the run has no work or that would take too long."""
+    if (result := request.overview) is not None and request.has_timeline:
+        yield Section("", result._timeline(), anchor="overview")
 
 
 def whole_run(request: Request) -> Iterator[Section]:
-    """Yield the metrics of each stream, which take much less time than the overview."""
+    """Yield the metrics of each stream."""
+    if (result := request.overview) is None:
+        return
+    card = result._card
+    table = card.table.head(_MOST_STREAMS) if request.medium in Medium.SCREENS else card.table
+    if request.medium is Medium.TERMINAL:
+        table = table.without({"succeeded"})  # it would not fit
+    if request.run.facts.files and request.medium is not Medium.WORKBOOK:
+        table = table.without({"in_flight"})  # files have only ended work
+    cautions = [Paragraph([each], Role.CAUTION) for each in card.cautions]
+    yield Section("", [table, *cautions, Paragraph(card.footer, Role.METHOD)], anchor="totals")
+
+
+def details(request: Request) -> Iterator[Section]:
+    """Yield the exact peaks, the errors of each stream, and the figures of the components."""
+    if (result := request.overview) is not None:
+        yield Section(tables.DETAILS, tables.details(result._runs), anchor="details")
+
+
+def in_brief(request: Request) -> Iterator[Section]:
+    """Yield the headlines of the correlations and the breakdown. The appendix has the rest."""
     evidence = request.evidence
-    if evidence.is_searched:
-        table = table_named(request.run, "streams").head(_MOST_STREAMS)
-        yield Section("Whole run", [table.without({"in flight"})])  # files have only ended work
-    elif evidence.has_streams:
-        card = evidence.percentiles._card
-        yield Section("Whole run", [card.table, Paragraph(card.footer, Role.FOOTER)])
+    if evidence.has_streams and evidence.correlations is not None and _explains(request):
+        yield _in_brief(evidence.correlations._title, evidence.correlations._card)
+    if evidence.breakdown is not None:
+        yield _in_brief(_title_of_breakdown(request), evidence.breakdown._card)
 
 
 def percentiles(request: Request) -> Iterator[Section]:
@@ -96,7 +109,7 @@ def percentiles(request: Request) -> Iterator[Section]:
 
 
 def with_news(request: Request) -> Iterator[Section]:
-    """Yield the anomalies, trends and correlations that the sections above do not have."""
+    """Yield the anomalies and trends that the sections above do not have."""
     evidence = request.evidence
     if not evidence.has_streams:
         return
@@ -107,12 +120,10 @@ def with_news(request: Request) -> Iterator[Section]:
                 card.table, excerpt=new[: LISTED + 1], selection="which are not described above"
             )
             yield _section(result, replace(card, table=table).blocks())
-    if evidence.correlations is not None and _explains(request):
-        yield _section(evidence.correlations, _in_brief(evidence.correlations._card, request))
 
 
 def without_news(request: Request) -> Iterator[Section]:
-    """Yield the others."""
+    """Yield the others, and the correlations."""
     evidence = request.evidence
     if not evidence.has_streams:
         return
@@ -121,20 +132,20 @@ def without_news(request: Request) -> Iterator[Section]:
         is_contradicted = result is evidence.anomalies and result.outcome != Outcome.FOUND
         if not new and not (is_contradicted and evidence.incidents):
             yield _section(result, _unless_restated(result._card, restated).blocks())
-    if evidence.correlations is not None and not _explains(request):
+    if evidence.correlations is not None:
         yield _section(evidence.correlations, evidence.correlations._card.blocks())
 
 
 def breakdown(request: Request) -> Iterator[Section]:
     """Yield the stages of nested spans, SimPy entities, or journeys that outlast their response."""
-    evidence = request.evidence
-    if (result := evidence.breakdown) is None:
-        return
-    blocks = _in_brief(result._card, request)
-    blocks.insert(-1, Figure(lambda: replace(result._chart(), notes=())))
-    is_of_processes = evidence.has_entities and not leading_spans(request.run)
-    title = "Lifetime breakdown" if is_of_processes else "Latency breakdown"
-    yield Section(title, blocks, anchor="breakdown")
+    if (result := request.evidence.breakdown) is not None:
+        chart = Figure(lambda: replace(result._chart(), notes=()))
+        yield Section(_title_of_breakdown(request), result._card.blocks(chart), anchor="breakdown")
+
+
+def _title_of_breakdown(request: Request) -> str:
+    is_of_processes = request.evidence.has_entities and not leading_spans(request.run)
+    return "Lifetime breakdown" if is_of_processes else "Latency breakdown"
 
 
 def _section(result: Result, blocks: list[Block]) -> Section:
@@ -146,12 +157,9 @@ def _unless_restated(card: Card, restated: list[int]) -> Card:
     return replace(card, headline="", details=_RESTATED) if 0 in restated else card
 
 
-def _in_brief(card: Card, request: Request) -> list[Block]:
-    """Return the blocks of a card. A page folds its table, which then comes last."""
-    if request.medium is not Medium.PAGE:
-        return card.blocks()
-    folded = Section("Table", [card.table], is_folded=True)
-    return [*replace(card, table=Table()).blocks(), folded]
+def _in_brief(title: str, card: Card) -> Section:
+    cautions = (Paragraph([each], Role.CAUTION) for each in card.cautions)
+    return Section(title, [Paragraph([card.headline, *card.details]), *cautions])
 
 
 def _explains(request: Request) -> bool:

@@ -5,10 +5,13 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from foundation_lab.analytics.judging.run_verdicts import verdict_table
+from foundation_lab.analytics.overview.runs import Purpose
+from foundation_lab.analytics.run_names import facts_of
 from foundation_lab.analytics.run_tables.catalogue import table_named
 from foundation_lab.documents import html
-from foundation_lab.documents.blocks import Paragraph, Role, Section, without_repeats
+from foundation_lab.documents.blocks import Context, Paragraph, Role, Section, without_repeats
 from foundation_lab.recording.failures.cautions import cautions_on_failures
+from foundation_lab.recording.overview import name_of
 from foundation_lab.recording.remembered import once_per_run
 from foundation_lab.reporting.findings.evidence import Evidence
 from foundation_lab.reporting.run_report import source
@@ -28,6 +31,9 @@ MOST_EVENTS: Final = 5_000_000
 MOST_REPEATED_EVENTS: Final = 40_000
 """Rerunning a scenario without its faults adds 7 to 17 µs per event. This keeps it under 1 s."""
 
+MOST_CHARTED_EVENTS: Final = 150_000
+"""Up to this size, measuring the resources and drawing the timeline add about 0.2 s."""
+
 MOST_IMPORTED_EVENTS: Final = 1_000_000
 """The limit for imports. Their investigation is the point of the summary, so it may take longer."""
 
@@ -42,15 +48,20 @@ MOST_REQUESTS: Final = 5_000_000
 def recording_cell(run: Recording) -> str:
     """Return the findings and the main metrics as HTML. An error is displayed as a note."""
     # Displaying a result must not run the user's code, which may have side effects.
-    evidence = Evidence(run, may_call_function=False, most_repeated_events=MOST_REPEATED_EVENTS)
+    purpose = Purpose.NOTEBOOK if len(run) <= MOST_CHARTED_EVENTS else Purpose.SUMMARY
+    evidence = Evidence(
+        run, may_call_function=False, most_repeated_events=MOST_REPEATED_EVENTS, purpose=purpose
+    )
     request = Request(evidence, Medium.CELL)
     try:
         if len(run) <= _most_events(evidence):
             return html.for_notebook(blocks_of(request))
+        context = Context(name_of(run.facts), facts_of(run))
         content = without_repeats(_without_analysis(run), set())
     except Exception as error:  # noqa: BLE001  (a damaged recording must still show its name)
+        context = Context(name_of(run.facts))
         content = [Paragraph([f"no summary: {type(error).__name__}: {error}"], Role.FOOTER)]
-    return html.for_notebook([*source.identity(request), *content, *source.what_was_read(request)])
+    return html.for_notebook([context, *content, *source.what_was_read(request)])
 
 
 def _most_events(evidence: Evidence) -> int:
@@ -65,7 +76,8 @@ def _without_analysis(run: Recording) -> Iterator[Block]:
         yield Section("", verdicts.card.blocks(), tone="good" if verdicts.all_met else "bad")
     for defect in run.facts.defects:
         yield Section("", [Paragraph([defect.text], Role.HEADLINE)], tone="bad")
-    yield from (Paragraph([each.note], Role.CAUTION) for each in run.facts._all_cautions)
+    cautions = [*source.cautions_on_recording(run), *(one.note for one in run.facts._all_cautions)]
+    yield from (Paragraph([each], Role.CAUTION) for each in cautions)
     if run.counts.get(Finished.event_name, 0) <= MOST_REQUESTS:
         yield from (Paragraph([each], Role.CAUTION) for each in cautions_on_failures(run))
         yield table_named(run, "clients")

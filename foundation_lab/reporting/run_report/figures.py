@@ -34,8 +34,8 @@ def components(request: Request) -> Iterator[Section]:
 
 
 def busiest_resources(request: Request) -> Iterator[Block]:
-    """Yield a picture of the first few resources of a SimPy model."""
-    if model_resources(request.run):
+    """Yield a picture of the first few resources of a SimPy model, unless the timeline has them."""
+    if any(not (each.has_slots and request.has_timeline) for each in model_resources(request.run)):
         from foundation_lab.reporting.views.resources import resources_of
 
         yield Figure(lambda: resources_of(request.run, _RESOURCES_IN_CELL))

@@ -7,9 +7,10 @@ from enum import Flag, auto
 from functools import cached_property
 from typing import TYPE_CHECKING
 
-from foundation_lab.analytics.overview.api import overview_of_run
+from foundation_lab.analytics.judging.run_verdicts import VerdictTable, verdict_table
+from foundation_lab.analytics.overview.runs import Purpose
 from foundation_lab.output.pages import OF_MARKDOWN, ending_of
-from foundation_lab.reporting.findings.opening import reasons
+from foundation_lab.reporting.findings.opening import answer, reasons
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -19,7 +20,7 @@ if TYPE_CHECKING:
     from foundation_lab.documents.blocks import Section
     from foundation_lab.recording.recording import Recording
     from foundation_lab.reporting.findings.evidence import Evidence
-    from foundation_lab.reporting.findings.wording import Line
+    from foundation_lab.reporting.findings.wording import Answer, Line
 
 
 class Medium(Flag):
@@ -60,10 +61,25 @@ class Request:
         """The recording."""
         return self.evidence.recording
 
-    @cached_property
+    @property
     def overview(self) -> Overview | None:
         """The result of `lab.overview`, unless the run has no work."""
-        return overview_of_run(self.run)
+        return self.evidence.overview
+
+    @property
+    def has_timeline(self) -> bool:
+        """Whether the run has work, and is small enough for the chart of its overview."""
+        return self.overview is not None and self.evidence.purpose is not Purpose.SUMMARY
+
+    @cached_property
+    def answer(self) -> Answer:
+        """What happened, apart from the objectives."""
+        return answer(self.evidence)
+
+    @cached_property
+    def verdicts(self) -> VerdictTable | None:
+        """The verdicts on the objectives, if the run has any."""
+        return verdict_table(self.run, self.evidence.faults.splits)
 
     @cached_property
     def reasons(self) -> list[Line]:

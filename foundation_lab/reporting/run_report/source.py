@@ -7,17 +7,19 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
+from foundation_lab.analytics.overview.runs import Purpose
+from foundation_lab.analytics.run_names import context_of
 from foundation_lab.documents.blocks import Listing, Paragraph, Role, Section
 from foundation_lab.documents.table import Table
 from foundation_lab.prose import Verbatim, code
 from foundation_lab.recording import overview
 from foundation_lab.recording.missing_data import ends_early
 from foundation_lab.recording.texts.redaction import HIDDEN
-from foundation_lab.recording.time_units import formatter_of, has_unknown_unit
+from foundation_lab.recording.time_units import formatter_of
 from foundation_lab.recording.work.estimates import caution_on, estimates_in
 from foundation_lab.reporting.run_report.request import Medium
 from foundation_lab.telemetry.event import event_text
-from foundation_lab.units.formatting import first_few, length_text, printable
+from foundation_lab.units.formatting import first_few, printable, truncated
 from foundation_lab.units.values import COUNT, TEXT
 
 if TYPE_CHECKING:
@@ -29,7 +31,7 @@ if TYPE_CHECKING:
     from foundation_lab.reporting.run_report.request import Request
 
 _LONGEST_CALL: Final = 300
-"""The characters of a model's call below the title. The appendix has all."""
+"""The characters of a model's call among the findings. The appendix has all."""
 
 _NAMED_FILES: Final = 3
 
@@ -37,32 +39,19 @@ _QUOTATION: Final = re.compile(r"""(?<!\w)b?(['"])(?:\\.|(?!\1).)*+(?:\1|$)""")
 """Matches the `repr` of a text, also if its end was cut off."""
 
 
-def identity(request: Request) -> Iterator[Block]:
-    """Yield one line that tells a run from others."""
-    run, facts = request.run, request.run.facts
-    if facts.is_simulated:
-        about = [f"seed {facts.seed}", _length(run), facts.status, str(facts.function or "")]
-        about += overview.fault_changes_text(facts)
-    else:
-        about = [overview.period_text(facts), overview.sample_text(facts) or ""]
-        about += [] if facts.status == "complete" else [facts.status]
-    name = code(overview.name_of(facts))
-    yield _as_it_is(" · ".join(filter(None, [name, *about])), Role.TEXT)
+def context(request: Request) -> Iterator[Block]:
+    """Yield the line that tells a run from others."""
+    with_resources = request.evidence.purpose is not Purpose.SUMMARY
+    yield context_of(request.run, with_resources=with_resources)
 
 
-def scope(request: Request) -> Iterator[Block]:
-    """Yield the lines below the title: the period, doubts about the data, and the question."""
-    run, facts = request.run, request.run.facts
-    period = _period(request)
-    if facts.is_simulated:
-        period = f"a simulation of {period} with seed {facts.seed}"
-    if call := str(facts.function or ""):
-        period += f", made by {call[:_LONGEST_CALL]}{'…' * (len(call) > _LONGEST_CALL)}"
-    yield Paragraph([period], Role.FOOTER)
-    for caution in cautions_on_recording(run):
-        yield Paragraph([caution], Role.CAUTION)
+def model(request: Request) -> Iterator[Block]:
+    """Yield the question that a scenario describes, or the call of a model function."""
+    facts = request.run.facts
     question = str((facts.scenario or {}).get("description", ""))
     yield Paragraph([" ".join(question.split())])
+    if facts.function is not None and facts.function.arguments:
+        yield _as_it_is(truncated(str(facts.function), _LONGEST_CALL), Role.TEXT)
 
 
 def origin(request: Request) -> Iterator[Section]:
@@ -70,7 +59,7 @@ def origin(request: Request) -> Iterator[Section]:
     run, facts = request.run, request.run.facts
     blocks: list[Block]
     if facts.files:
-        blocks = list(_files(facts, _period(request)))
+        blocks = list(_files(facts))
     elif facts.is_simulated:
         blocks = list(_reproduction(request))
     else:
@@ -91,9 +80,8 @@ def signature(request: Request) -> Block:
 def what_was_read(request: Request) -> Iterator[Block]:
     """Yield the warnings of an import and a folded list of what was read, or a run's events."""
     run, facts = request.run, request.run.facts
-    yield Paragraph([caution_on(estimates_in(run))], Role.CAUTION)
     if not facts.files:
-        yield _as_it_is(facts.error or "")
+        yield _as_it_is(truncated(str(facts.function or ""), _LONGEST_CALL))
         if request.evidence.is_simpy_model:
             yield from (_as_it_is(note) for note in facts.notes)
         counts = [(event_text(name), count) for name, count in run.counts.items()]
@@ -102,7 +90,9 @@ def what_was_read(request: Request) -> Iterator[Block]:
         return
     notes = {printable(note) for note in facts.notes} - {*facts.doubts}
     texts = overview.understood(facts)
-    yield from (_as_it_is(text, Role.CAUTION) for text in texts if text not in notes)
+    yield from (
+        _as_it_is(text, Role.CAUTION) for text in texts if text not in {*notes, *facts.doubts}
+    )
     others = [_as_it_is(text) for text in texts if text in notes]
     yield Section("What was read", others, is_folded=True)
 
@@ -114,21 +104,6 @@ def unquoted(unread: str) -> str:
 
 def _as_it_is(text: str, role: Role = Role.FOOTER) -> Paragraph:
     return Paragraph([Verbatim(text)], role)
-
-
-def _length(run: Recording) -> str:
-    return length_text(run.facts.until - run.facts.since, is_simpy_model=has_unknown_unit(run))
-
-
-def _period(request: Request) -> str:
-    """Return the period; of an import, the line with which `foundation-lab import` states it."""
-    run, facts = request.run, request.run.facts
-    if request.evidence.is_simpy_model:
-        return _length(run)
-    totals = next((note for note in facts.notes if note not in facts.doubts), "")
-    if facts.files and totals[:1].isdigit():  # an excerpt has no totals
-        return totals
-    return run.clock.period(*run.horizon, date=True)
 
 
 def cautions_on_recording(run: Recording) -> Iterator[str]:
@@ -145,9 +120,9 @@ def cautions_on_recording(run: Recording) -> Iterator[str]:
     yield from facts.doubts
 
 
-def _files(facts: Facts, period: str) -> Iterator[Block]:
+def _files(facts: Facts) -> Iterator[Block]:
     yield Paragraph([f"imported from {first_few(list(facts.files), _NAMED_FILES)}"])
-    yield from (_as_it_is(note) for note in facts.notes if note not in {*facts.doubts, period})
+    yield from (_as_it_is(note) for note in facts.notes if note not in facts.doubts)
     unread = Listing("\n".join(map(unquoted, facts.unread)))
     yield Section("What could not be read", [unread], is_folded=True)
 

@@ -1,5 +1,6 @@
 """`worker_pools`, and what the service map and the report show of it."""
 
+import re
 from functools import partial
 
 import pytest
@@ -8,7 +9,7 @@ import foundation_lab as fl
 from foundation_lab import Backend, Retry, Server, Simulation, Timeout, analytics, lab
 from foundation_lab.reporting import charts
 from foundation_lab.services import pipeline
-from tests.reporting.pages import render
+from tests.reporting.pages import Page, render
 
 
 def recorded(**options):
@@ -33,9 +34,9 @@ def recorded(**options):
 @pytest.mark.parametrize(
     ("options", "row", "words"),
     [
-        ({"workers": 2}, (2, 40 / 60, 10, 0.2, "slow", 0.8), "80 % of their time they waited for"),
-        ({"workers": 4}, (4, 40 / 120, 0, 0.6, "slow", 0.4), "never all busy; 60 %"),
-        ({"workers": 2, "asynchronous": True}, (2, 24 / 60, 2, 1, None, 0), "they worked"),
+        ({"workers": 2}, (2, 40 / 60, 10, 0.2, "slow", 0.8), "80 % of it blocked on `slow`"),
+        ({"workers": 4}, (4, 40 / 120, 0, 0.6, "slow", 0.4), "never full, and spent 60 %"),
+        ({"workers": 2, "asynchronous": True}, (2, 24 / 60, 2, 1, None, 0), "of it working"),
     ],
 )
 def test_time_of_workers_is_divided_while_all_are_busy(options, row, words):
@@ -59,7 +60,7 @@ def test_a_wait_for_a_call_that_hangs_is_not_blamed_on_another_call():
     sim.run(until=35)
     ((*_, waits_for, waiting, finding),) = analytics.worker_pools(sim.recording).rows()
     assert (waits_for, waiting) == ("cache", 0.1)
-    assert "90 % of its time it waited for something unknown" in finding
+    assert "90 % of it blocked on something unknown" in finding
 
 
 def test_recording_without_servers_has_no_pools_and_a_frame_is_refused():
@@ -99,8 +100,10 @@ def test_critical_path_follows_the_slowest_branch_and_no_background_call():
 
 def test_report_says_where_workers_wait():
     page = render(lab.run("slow_payments", until=40))
-    assert "All 32 workers of orders were busy for" in page
-    assert "99.59 % of their time they waited for payments.charge." in page
+    assert re.search(
+        r"orders was full for .* s, \d+ % of it blocked on payments.charge",
+        Page(page).text.replace("\xa0", " "),
+    )
     assert "32/32 busy" in page
 
 

@@ -79,13 +79,13 @@ def test_run_without_a_verdict_fails_and_says_why(path: Path) -> None:
     assert re.search(r"(?s)no verdict.+only [\d.]+ % succeeded", done.stdout)
     assert "96.5 s" in done.stdout.partition("downtime")[2]
     (page,) = path.parent.glob("runs/*/report.html")
-    assert read_table(page.read_text(encoding="utf-8"), "overview")[0]["p99"] == "250 ms"
+    assert read_table(page.read_text(encoding="utf-8"), "totals")[0]["p99"] == "250 ms"
 
 
 def test_report_names_the_most_frequent_error(path: Path) -> None:
     page = render(lab.run(path, overrides=[outages((0, 200))]))
     assert re.search(r"ServiceDown at \w+ \(\d+\)", BeautifulSoup(page, "html.parser").text)
-    assert read_table(page, "overview")[0]["error rate"].startswith("100 %")
+    assert read_table(page, "totals")[0]["error rate"].startswith("100 %")
     assert "request.finished" in [row["event"] for row in read_table(page, "errors")]
     assert "<td>foundation." not in page
 

@@ -43,7 +43,7 @@ def test_a_service_can_be_the_bottleneck_beside_a_resource_of_simpy():
         for _ in range(2):
             sim.process(db.request())
         sim.run(until=5)
-    assert "bottleneck is db" in finding(runs[0])[0]
+    assert "caused by `db`" in "; ".join(finding(runs[0])[0])
 
 
 def test_only_the_second_longest_queue_is_the_runner_up():
@@ -59,6 +59,6 @@ def test_only_the_second_longest_queue_is_the_runner_up():
             env.process(use(resource))
         env.run(until=5)
     (run,) = runs
-    assert [text[:4] for heading, text in evidence(run) if heading == "Runner-up"] == ["till"]
-    assert f"mean queue was {(1 + 2 + 3) / 5}" in among_services(run)
-    assert "rejected" not in among_services(run)
+    assert [text[:6] for heading, text in evidence(run) if heading == "Runner-up"] == ["`till`"]
+    (clause,) = among_services(run)
+    assert "`door`" in clause

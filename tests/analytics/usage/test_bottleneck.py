@@ -140,7 +140,7 @@ def test_queue_of_a_resource_whose_holders_are_blocked_counts_for_the_other():
     usage = analytics.resource_usage(recording)
     assert usage["mean_queue"].arg_max() == 0
     assert usage["waits_for", "is_bottleneck"].rows() == [("ward", False), (None, True)]
-    assert "bottleneck is ward" in render(recording)
+    assert "bottleneck is <code>ward</code>" in render(recording)
     assert named(hospital(2.2, 3)) == "cubicle"
 
 

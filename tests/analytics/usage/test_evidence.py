@@ -9,6 +9,7 @@ import foundation_lab as fl
 from foundation_lab import analytics
 from foundation_lab.analytics.run_tables.waiting import among_services, finding
 from foundation_lab.analytics.usage.reading import Usage
+from foundation_lab.prose import plain
 from foundation_lab.reporting import summarise
 from tests.analytics.usage.plant import Plant
 from tests.reporting.pages import render
@@ -181,7 +182,7 @@ def test_starved_resource_has_only_the_longest_queue():
     usage = analytics.resource_usage(plant.runs[0])
     assert usage["waits_for", "is_bottleneck"].rows() == [("tank", False), (None, False)]
     assert "longest queue is at pump" in usage._repr_html_()
-    text, _ = finding(plant.runs[0])
+    text = plain("; ".join(finding(plant.runs[0])[0]))
     assert "longest queue is at pump" in text
     assert "tank" in text
 
@@ -229,7 +230,7 @@ def test_borrowed_amount_is_the_bottleneck_unless_its_holders_are_blocked(
         plant.jobs(1, job)
     assert plant.found.resource == expected
     assert plant.found.waits_for == ({"memory": "cpu"} if expected == "cpu" else {})
-    assert f"the bottleneck is {expected}" in finding(plant.runs[0])[0]
+    assert f"the bottleneck is `{expected}`" in "; ".join(finding(plant.runs[0])[0])
 
 
 def test_store_whose_places_are_borrowed_can_be_the_bottleneck():

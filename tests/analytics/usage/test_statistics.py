@@ -16,7 +16,7 @@ from foundation_lab.reporting import charts, summarise
 from tests.analytics.usage.by_hand import history_of, refusal, visit
 from tests.analytics.usage.stations import HOLDERS, KINDS, random_jobs, served, station
 from tests.captions import caption_of
-from tests.reporting.pages import render
+from tests.reporting.pages import read_table, render
 
 MAIN = ("utilisation", "mean_queue", "max_queue", "still_waiting", "mean_wait")
 
@@ -148,7 +148,9 @@ def test_plot_names_the_resources_without_a_utilisation():
 def test_report_has_the_table_and_the_bottleneck():
     page = render(run(served("backend", 1, THREE), 20))
     assert "Utilisation and queues" in page
-    assert "it (capacity 1, 60 % busy): its mean queue was 0.25" in " ".join(page.split())
+    assert "Queueing caused by <code>it</code>" in page
+    (row,) = read_table(page, "usage")
+    assert row["resource"] == "it"
 
 
 def test_older_recording_says_what_it_lacks():

@@ -47,8 +47,8 @@ def test_failures_are_counted_before_one_with_the_most_frequent_error_is_explain
     sim = sessions((1, "rare"), (2, "outbid"), (3, "outbid"), (4, "outbid"), (5, "late"))
     assert of(trouble, sim) == [
         (
-            "5 of 5 sessions of agents failed from 1 s to 5 s (3 sessions of probe failed with "
-            "outbid, 1 session of probe failed with rare)"
+            "5 of 5 sessions of agents failed from 1 s to 5 s (3 sessions of `probe` failed with "
+            "outbid, 1 session of `probe` failed with rare)"
         )
     ]
     assert of(reasons, sim) == [
@@ -95,7 +95,7 @@ def test_lost_messages_are_trouble_only_without_sessions():
     PeerSession(ada, "probe").fail("outbid")
     assert of(trouble, sim) == [
         (
-            "1 of 1 session of agents failed in the whole run (1 session of probe failed with "
+            "1 of 1 session of agents failed in the whole run (1 session of `probe` failed with "
             "outbid)"
         ),
         "1 agent crashed and stayed down",

@@ -81,13 +81,13 @@ def test_steady_rise_is_the_answer_and_no_period(shape):
 def test_step_or_late_rise_is_a_period(shape):
     found, trend, _ = of_rows(requests(shape))
     assert found.card.headline.startswith("From ")
-    assert "rose" not in found.card.headline + "".join(found.card.findings)
+    assert "rose" not in found.card.headline + "".join([*found.card.details, *found.card.findings])
     assert column(trend, "outcome") == ["found"]
 
 
 def test_rise_and_passing_incident_are_both_in_the_answer():
     found, *_ = of_rows(requests(lambda t: (1 + t) * (1 + 9 * (abs(t - 0.35) < 0.05))))
-    assert "rose steadily" in found.card.findings[-1]
+    assert "rose steadily" in found.card.details[-1]
     assert found.card.headline.startswith("From 1")
 
 
@@ -165,7 +165,7 @@ def test_a_trend_that_the_mix_of_clients_hides_is_named_with_its_client():
 
 def test_a_slowdown_that_recurs_is_counted_in_the_answer():
     found, *_ = of_rows(requests(lambda share: 1 + 9 * (abs(share * 6 % 1 - 0.5) < 0.06)))
-    assert found.card.findings[0].startswith("This happened 6 times")
+    assert found.card.details[0].startswith("This happened 6 times")
     assert "Also from" not in " ".join(found.card.findings)
 
 

@@ -31,4 +31,4 @@ def test_failures_exclude_the_warm_up_and_are_known_beside_open_work(warm_up, st
         return env
 
     card, _ = answer(Evidence(lab.run(model, until=200, warm_up=warm_up)))
-    assert counts in " ".join([card.headline, *card.findings])
+    assert counts in " ".join([card.headline, *card.details, *card.findings])

@@ -32,7 +32,7 @@ from tests.recording.sessions.teams import NAMES, team
 def opening(sim, *, is_trouble=True):
     found = answer(Evidence(sim.recording))
     assert found.is_trouble == is_trouble
-    return " ".join([found.card.headline, *found.card.findings])
+    return " ".join([found.card.headline, *found.card.details, *found.card.findings])
 
 
 def coordinated(protocol, **options):
@@ -101,7 +101,7 @@ def own():
 
 FAILURES = [
     (MajorityVote, vote, "3 votes found no majority"),
-    (Assignment, assignment, "3 sessions of assignment timed out"),
+    (Assignment, assignment, "3 sessions of `assignment` timed out"),
     (Auction, partial(auction, 1), "3 auctions missed the reserve"),
     (Auction, partial(auction, None), "3 auctions had no bid by the deadline"),
     (ContractNet, tender, "3 tenders got only refusals"),
@@ -112,7 +112,7 @@ FAILURES = [
     (Election, partial(election, pre_vote=True, loss=1), "2 elections found no quorum"),
     (FencedLease, lease, "3 lease requests timed out"),
     (FailureDetector, detector, "20 heartbeat checks ended in a suspicion"),
-    (PeerSession, own, "3 sessions of paxos failed with outbid"),
+    (PeerSession, own, "3 sessions of `paxos` failed with outbid"),
 ]
 
 
@@ -167,7 +167,7 @@ def test_a_session_that_the_end_of_the_run_cuts_off_is_no_trouble():
     sim = begun_three_times(rules.offer, behaviour=rules.handle)
     sim.run(until=11.5)
     assert trouble(sim.recording) == []
-    assert opening(sim, is_trouble=False) == ("`auction` latency: p99 1 s, p50 1 s.")
+    assert opening(sim, is_trouble=False) == "`auction` p99 peaked at 1 s. No failures."
 
 
 def test_a_session_with_two_results_is_trouble():

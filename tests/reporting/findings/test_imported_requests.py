@@ -37,8 +37,8 @@ def test_answer_says_when_what_and_which_service(known):
     card = answer(known).card
     outage = r"From 09:00:[34]\d to 09:01:0\d UTC, [\d.]+ % of the requests failed"
     assert re.match(outage, card.headline)
-    assert card.findings[0].startswith("The cause is probably db: ")
-    assert [card.headline, *card.findings] == known.search.found.sentences
+    assert card.details[0].startswith("The cause is probably db: ")
+    assert [card.headline, *card.details, *card.findings] == known.search.found.sentences
 
 
 @pytest.mark.parametrize("until", [240, 400])  # before and after the new replicas had usual times
@@ -65,7 +65,7 @@ def test_evidence_names_the_errors_and_says_if_there_was_no_recovery(known):
 
 def test_weak_evidence_names_no_cause(known):
     known.search.found = replace(known.search.found, evidence="weak")
-    assert answer(known).card.findings[0] == "The evidence is too weak to name the cause."
+    assert answer(known).card.details[0] == "The evidence is too weak to name the cause."
 
 
 def test_figures_of_a_route_stand_once(known):

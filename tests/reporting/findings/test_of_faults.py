@@ -11,12 +11,14 @@ from python_calamine import CalamineWorkbook
 import foundation_lab as fl
 from foundation_lab import lab
 from foundation_lab.agents import AgentRegistry, Coordinator, MajorityVote, Network
-from foundation_lab.charts.palette import GREEN
 from foundation_lab.errors import BackendError
 from foundation_lab.recording.schema import Defect
 from foundation_lab.reporting.findings.evidence import Evidence
 from foundation_lab.reporting.findings.opening import answer, reasons
+from foundation_lab.reporting.run_report.request import Medium, Request
+from foundation_lab.reporting.run_report.verdicts import opening
 from tests.reporting.pages import printed, read_table, render, sheets
+from tests.verdicts.case import words
 
 RATE = 2
 WINDOW = {"start": 20, "duration": 10}
@@ -59,9 +61,9 @@ def test_crashes_in_a_loop_share_a_row_and_all_reports_share_their_reruns(built_
         "10 `majority_vote` votes failed during the `a`, `b` and `c` crash (20.5–30.5 s); "
         "no single fault accounts for this."
     )
-    assert not answer_on(run).card.findings
-    assert "majority_vote" in [row["stream"] for row in read_table(render(run), "overview")]
-    assert "10 <code>majority_vote</code> votes failed" in run._repr_html_()
+    assert not answer_on(run).card.details
+    assert "majority_vote" in [row["stream"] for row in read_table(render(run), "totals")]
+    assert "10 majority_vote votes failed" in words(run._repr_html_())
     assert len(built_seeds) == 1 + 1 + len("abc")
 
 
@@ -104,21 +106,25 @@ def test_defects_and_a_standstill_open_the_answer_and_overdue_work_is_no_success
     run = run_of(fl.Hang(start=20))
     run.facts = replace(run.facts, defects=(Defect("bug", "A <task> died."),))
     card = answer_on(run).card
-    assert (card.headline, card.findings[1]) == ("A <task> died.", "`web` requests stalled at 20 s")
+    assert (card.headline, card.details[1]) == ("A <task> died.", "`web` requests stalled at 20 s")
     page, cell = render(run), run._repr_html_()
-    assert read_table(page, "overview")[0]["failed"] == "80"
+    assert read_table(page, "totals")[0]["error rate"] == "67.2 %"
     assert all("A &lt;task&gt; died." in each for each in (page, cell))
-    assert ">67.2 %<" in cell
+    assert " 67.2 % " in words(cell)
 
 
 def test_a_cell_gives_no_good_news_on_a_fault_that_it_has_not_measured():
-    assert GREEN not in run_of(fl.Latency(delay=0.001, **WINDOW))._repr_html_()
-    assert GREEN in run_of()._repr_html_()
+    def tone_of(run):
+        (section,) = opening(Request(Evidence(run, may_call_function=False), Medium.CELL))
+        return section.tone
+
+    assert tone_of(run_of(fl.Latency(delay=0.001, **WINDOW))) == "neutral"
+    assert tone_of(run_of()) == "good"
 
 
 def test_a_cell_counts_the_failures_after_a_crash_once():
-    cell = run_of(fl.Crash(start=20))._repr_html_()
-    assert "80 <code>web</code> requests failed after the <code>db</code> crash" in cell
+    cell = words(run_of(fl.Crash(start=20))._repr_html_())
+    assert "80 web requests failed after the db crash" in cell
     assert "Outside the faults" not in cell
 
 
@@ -127,7 +133,7 @@ def test_two_defects_open_the_answer_and_the_others_are_cautions():
     run.facts = replace(
         run.facts, defects=tuple(Defect("bug", each) for each in ("A.", "B.", "C."))
     )
-    assert (answer_on(run).card.headline, answer_on(run).card.findings) == ("A.", ["B."])
+    assert (answer_on(run).card.headline, answer_on(run).card.details) == ("A.", ["B."])
     assert answer_on(run).card.cautions == ["C."]
 
 
@@ -139,7 +145,7 @@ def test_work_that_hangs_without_faults_is_not_blamed_on_them():
 
     card = answer_on(lab.run(model, until=60)).card
     assert [row[1] for row in card.table.layout().rows] == ["web"]
-    assert "even without faults, 2 of 2 `batch` requests never finished" in card.findings
+    assert "even without faults, 2 of 2 `batch` requests never finished" in card.details
 
 
 def test_a_client_that_stood_still_beside_others_is_named():
@@ -247,7 +253,7 @@ def test_failures_that_outlast_a_fault_belong_to_it_without_a_repeat(error_rate)
 
 def test_a_cell_says_why_its_sentence_counts_more_than_its_periods():
     run = run_of(fl.Crash(start=20.1, down_for=10), fl.Outage(start=20.1, duration=10))
-    cell = run._repr_html_()
+    cell = words(run._repr_html_())
     assert run.periods.filter(period="during")["count"].item() == 20
-    assert "21 <code>web</code> requests failed" in cell
-    assert "or interrupted by it" in cell
+    assert "21 web requests failed" in cell
+    assert "that a fault interrupted" in cell

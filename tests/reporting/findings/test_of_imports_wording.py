@@ -15,6 +15,10 @@ from tests.reporting.worlds import imported_incident
 RISE = Drift(None, 0.04, 0.06, has_trend=True, is_steady=True)
 
 
+def lines_of(card):
+    return [*card.details, *card.findings]
+
+
 @pytest.fixture(scope="module")
 def told():
     """Return a function that gives the answer and the reasons for changed findings."""
@@ -37,7 +41,7 @@ def told():
 
 def test_cause_is_worded_by_the_kind_of_incident(told):
     def cause(**changes):
-        return " ".join(told(affected=(), **changes)[0].card.findings)
+        return " ".join(lines_of(told(affected=(), **changes)[0].card))
 
     more, incidents = "twice as many requests came", told.found.incidents
     assert f"Clue: {more}." in cause(traffic=more)
@@ -54,7 +58,7 @@ def test_cause_is_worded_by_the_kind_of_incident(told):
 def test_failures_at_normal_times_are_added_unless_the_change_states_them(told):
     def findings(share, known):
         return " ".join(
-            told(known, before=told.found.before._replace(errors=share))[0].card.findings
+            told(known, before=told.found.before._replace(errors=share))[0].card.details
         )
 
     only_a_rise = {"drift": RISE, "periods": told.found.periods.clear()}
@@ -93,7 +97,7 @@ def test_sample_is_described_once(told):
 
 def test_steady_rise_and_other_periods_follow_the_change(told):
     def last(known, **changes):
-        return told(known, **changes)[0].card.findings[-1]
+        return told(known, **changes)[0].card.details[-1]
 
     found, uneven = told.found, {"drift": RISE._replace(is_steady=False)}
     assert last({"drift": RISE}) == "Latency rose steadily from about 40 ms to 60 ms."
@@ -104,7 +108,8 @@ def test_steady_rise_and_other_periods_follow_the_change(told):
     assert only_a_rise.card.headline.startswith("Latency rose steadily")
 
     first = found.incidents.head(1)
-    earlier = last({}, incidents=pl.concat([first, first.with_columns(start=1.0, end=5.0)]))
+    incidents = pl.concat([first, first.with_columns(start=1.0, end=5.0)])
+    earlier = told({}, incidents=incidents)[0].card.findings[-1]
     assert earlier.startswith("Also from 09:00:01 to 09:00:05 UTC")
     assert earlier.endswith("probably explained by db.")
 

@@ -54,19 +54,19 @@ def test_errors_are_listed_by_their_count_and_then_by_name(evidence):
     [
         (
             [(10, 20), (0, 20)],
-            "all of the 10 failures are of /a, which failed in 50 % of its requests",
+            "all of the 10 failures are of `/a`, which failed in 50 % of its requests",
         ),
         ([(9, 20), (0, 20)], None),
         ([(10, 20)], None),
         (
             [(10, 20), (2, 20)],
-            "10 of the 12 failures are of /a, which failed in 50 % of its requests",
+            "10 of the 12 failures are of `/a`, which failed in 50 % of its requests",
         ),
         ([(10, 21), (2, 20)], None),
         ([(10, 10), (1, 1)], None),
         (
             [(12, 12), (6, 50), (6, 50)],
-            "12 of the 24 failures are of /a, which failed in 100 % of its requests",
+            "12 of the 24 failures are of `/a`, which failed in 100 % of its requests",
         ),
         ([(12, 12), (6, 50), (7, 50)], None),
     ],

@@ -123,7 +123,7 @@ def test_without_a_counterfactual_failures_outside_a_fault_are_counted_apart():
     assert problems_in(run) == [
         ("failed", REQUESTS, "web", *counts, 0, "outside the faults", False)
     ]
-    assert answer_on(run).card.findings[0].startswith("outside the faults, ")
+    assert answer_on(run).card.details[0].startswith("outside the faults, ")
 
 
 def test_periods_are_compared_if_the_model_cannot_be_run_again():
@@ -187,10 +187,10 @@ def test_a_slow_period_is_that_of_anomalies_and_no_trouble():
     assert (found.card.headline, found.is_trouble) == (lab.anomalies(run).headline, False)
 
 
-def test_a_steady_run_opens_with_its_percentiles():
+def test_a_steady_run_opens_with_the_verdict_of_its_overview():
     run = requests([0.1] * 400)
     card = answer_on(run).card
-    assert (card.headline, card.findings) == (lab.percentiles(run).headline, [])
+    assert (card.headline, card.findings) == (lab.overview(run).headline, [])
 
 
 @pytest.mark.parametrize(
@@ -217,14 +217,14 @@ def test_failures_are_trouble_beyond_one_percent_and_bad_luck(failed, total, oth
 def test_many_failing_streams_are_counted_after_the_worst_three():
     script = [(1, e.request.Finished(name, "error", "Broken", 0.1)) for name in "abcde"]
     card = answer_on(play([*script, (1, e.request.Finished("a", "ok", None, 0.1))], until=2)).card
-    assert card.findings[1] == "1 of 1 `d` request failed (100 %); likewise 2 more streams"
+    assert card.details[1] == "1 of 1 `d` request failed (100 %); likewise 2 more streams"
 
 
 def test_requests_that_hang_are_trouble():
     found = answer_on(play([(float(n), e.request.Started("web")) for n in range(20)], until=30.0))
     assert found.is_trouble
     assert found.card.headline == "`web` requests stalled at 0 s."
-    assert found.card.findings == ["20 of 20 `web` requests never finished"]
+    assert found.card.details == ["20 of 20 `web` requests never finished"]
 
 
 def test_excerpt_has_the_same_calls_and_parents_as_the_recording():
@@ -266,8 +266,8 @@ def test_messages_that_nobody_takes_are_trouble():
     sim.run(until=20.5)
     found = answer_on(sim.recording)
     assert found.is_trouble
-    assert re.match(r"(2\d) of \1 `jobs` messages never finished", found.card.findings[0])
-    assert read_table(render(sim.recording), "overview")[1]["error rate"] == "0–100 %"
+    assert re.match(r"(2\d) of \1 `jobs` messages never finished", found.card.details[0])
+    assert read_table(render(sim.recording), "totals")[1]["error rate"] == "0–100 %"
 
 
 def test_own_spans_that_never_end_are_trouble():
@@ -290,15 +290,15 @@ def test_a_run_without_work_does_not_claim_that_it_was_repeated():
     inject(sim, Backend(sim, "db", service_time=1), Outage(), when=WINDOW)
     sim.run(until=60)
     known = Evidence(sim.recording)
-    assert printed(answer(known).card) == (
+    assert printed(answer(known).card).splitlines()[1:] == [
         "The run has no work that the `db` outage (20–30 s) could affect."
-    )
+    ]
 
 
 def test_reasons_name_the_errors_and_one_slow_request():
     run = lab.run(shop(error_rate=0.5), until=3)
     assert reasons(Evidence(run)) == [
-        ("Errors", "BackendError at db (4)."),
+        ("Errors", "BackendError at `db` (4)."),
         ("Slowest request", "250 ms, ended at 0.75 s: 250 ms in db."),
     ]
 
@@ -308,7 +308,7 @@ def test_run_without_ended_work_says_what_it_has():
         "This recording has no requests, messages"
     )
     found = answer_on(play([(0.99, e.request.Started("web"))], until=1))
-    assert (printed(found.card), found.is_trouble) == ("No request ended in this recording.", False)
+    assert (found.card.headline, found.is_trouble) == ("No request ended in this recording.", False)
 
 
 def test_rise_of_other_work_is_named_with_its_kind():
@@ -333,7 +333,7 @@ def test_trouble_of_components_is_listed():
     assert other_trouble(Evidence(play(script, until=4))) == [
         "the run ended with an open breaker (`a`)",
         "the run ended with `db` down",
-        "1 alert fired (errors at 3 s)",
+        "1 alert fired (`errors` at 3 s)",
     ]
 
 

@@ -1,7 +1,6 @@
 """Answers name the stream that they mean, and each figure is that of its raw events."""
 
 import contextlib
-import re
 
 import polars as pl
 import pytest
@@ -37,7 +36,9 @@ def test_the_cell_and_the_report_lead_with_the_fault_that_lost_orders():
 def test_errors_are_named_by_their_root():
     run, findings = food_delivery(), findings_on(food_delivery())
     refused = run.frame("retry.exhausted").filter(final_error="CircuitOpen").height
-    assert findings["Errors"].startswith(f"CircuitOpen at pay_breaker ({refused}), BackendError at")
+    assert findings["Errors"].startswith(
+        f"CircuitOpen at `pay_breaker` ({refused}), BackendError at"
+    )
 
 
 @pytest.mark.parametrize(("work", "is_stated"), [(0.5, False), (2, True)])
@@ -53,8 +54,9 @@ def test_a_moment_without_a_free_worker_is_no_finding(work, is_stated):
     assert ("Workers" in findings_on(lab.run(sim, until=100))) == is_stated
 
 
-def test_what_waits_in_a_queue_is_called_a_message():
-    assert re.match(r"dispatch_jobs .* messages waited", findings_on(food_delivery())["Bottleneck"])
+def test_errors_that_clients_saw_are_given_beside_their_origins():
+    seen = food_delivery().requests.drop_nulls("error")["error"]
+    assert findings_on(food_delivery())["Errors"].endswith(f"saw {seen[0]} ({len(seen)}).")
 
 
 def test_a_lost_award_is_named_by_causes_and_counted_in_the_report():
@@ -156,7 +158,7 @@ def test_a_small_client_that_fails_without_a_fault_is_named_with_the_root_error(
     found = answer_on(lab.run(sim, until=30))
     assert found.is_trouble
     assert found.card.headline == "2 of 2 `admin` requests failed (100 %)."
-    assert findings_on(sim.recording)["Errors"] == "BackendError at index (2)."
+    assert findings_on(sim.recording)["Errors"] == "BackendError at `index` (2)."
 
 
 def test_a_burst_among_scattered_failures_has_its_own_times():

@@ -61,7 +61,7 @@ def test_unknown_outcomes_are_no_success():
     page = BeautifulSoup(render(recording), "html.parser")
     assert "name it with outcome=" in page.select_one("#answer").text
     assert not any(each in page.text for each in ("Success rate", "succeeded", "an outage"))
-    assert " %" not in page.select_one("#overview table").extract().text
+    assert " %" not in page.select_one("#totals table").extract().text
     assert not {"success", "ok", "error rate"} & {each.text for each in page.select("th")}
     assert "ok" not in page.stripped_strings
     assert "of which 0 failed" not in page.text

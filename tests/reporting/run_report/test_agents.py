@@ -16,6 +16,7 @@ from tests.reporting.pages import read_table, render
 
 
 def words(page):
+    page = re.sub("</?data>", "", page)
     text = re.sub(r"(?s)<style.*?</style>|<script.*?</script>|<[^>]+>", " ", page)
     return " ".join(unescape(text).split())
 
@@ -38,7 +39,10 @@ def test_the_report_opens_with_the_failed_votes_their_period_and_their_cause(out
     assert "sessions of agents failed" not in text
     assert "20 found no majority. An agent was down in 20 of 20 failed votes, and in 0" in text
     assert "Down: chen (crashed at 299 s), dora" in text
-    assert [read_table(page, "overview")[0][name] for name in ("count", "failed")] == ["120", "20"]
+    assert [read_table(page, "totals")[0][name] for name in ("count", "error rate")] == [
+        "120",
+        "16.7 %",
+    ]
     headings = re.findall(r"<h2[^>]*>(.*?)</h2>", page)
     assert len(set(headings)) == len(headings)
     assert {"Agent sessions", "Sessions by protocol"} <= set(headings)
@@ -86,7 +90,7 @@ def test_without_sessions_the_answer_names_lost_messages_crashes_and_failed_mode
     sim.run(until=60)
     card = answer(Evidence(sim.recording)).card
     assert card.headline.startswith("Agents lost 1 of 1 message")
-    assert card.findings == [
+    assert card.details == [
         "1 agent crashed and stayed down",
         "1 of 2 calls to language models failed",
     ]

@@ -104,12 +104,12 @@ def test_body_opens_with_the_verdicts_and_all_links_have_a_target(appendix, tmp_
     path = lab.report(run, tmp_path / "r.html", sections="## Advice\nWait.", appendix=appendix)
     page = BeautifulSoup(path.read_text(encoding="utf-8"), "html.parser")
     folded = [each["id"] for each in page.select(".appendix section")]
-    body = ["objectives", "answer", "own-1", "overview", "evidence"]
+    body = ["answer", "own-1", "overview", "evidence", "effects", "objectives", "totals", "reading"]
     assert [each["id"] for each in page.select("section")] == body + folded
     assert [link["href"][1:] for link in page.select("a")] == folded
     assert bool(folded) == appendix
     assert page.select_one("#objectives.bad")
-    assert "objective" not in page.select_one("#answer").text
+    assert "objective missed" in page.select_one("#answer.bad .verdict").text
     assert run.digest in page.text
 
 

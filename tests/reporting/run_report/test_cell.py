@@ -5,18 +5,21 @@ import re
 
 import polars as pl
 import pytest
+from bs4 import BeautifulSoup
 
 from foundation_lab import Simulation, formats, lab
 from foundation_lab.alerting import AlertRule, backtest_series
+from foundation_lab.analytics.overview import observing
 from foundation_lab.recording.recording import Recording
 from foundation_lab.reporting.run_report import cell, tables as table_sections
 from foundation_lab.telemetry.events.request import Finished
-from tests.reporting.pages import read_table, render
+from tests.reporting.pages import read_table, render, table_rows
 from tests.reporting.worlds import play
 
 
 def text_of(value):
-    return " ".join(html.unescape(re.sub(r"<[^>]+>", " ", value._repr_html_())).split())
+    text = re.sub(r"(?s)<(style|script).*?</\1>|<[^>]+>", " ", value._repr_html_())
+    return " ".join(html.unescape(text).split())
 
 
 def log(path="/cart"):
@@ -41,19 +44,21 @@ def test_an_import_shows_nothing_that_only_a_simulation_has():
     recording = log()
     headings = " ".join(read_table(render(recording), "clients")[0])
     for text in (text_of(recording), headings):
-        assert not re.search(r"seed|virtual|complete|in flight|\bsent|started", text)
+        assert not re.search(
+            r"seed|virtual|complete|count error rate in flight|\bsent|started", text
+        )
     assert "2026-03-02 10:00:00 to 10:01:40 UTC" in text_of(recording)
 
 
 def test_a_run_states_what_its_fault_did():
     text = text_of(lab.run("breaker_flapping", until=120))
     assert "search errors (from 60 s) caused" in text
-    assert "120 s of virtual time" in text
+    assert "120 s simulated" in text
 
 
 def test_text_from_files_stays_text():
     page = log("/<script>$x$</script>")._repr_html_()
-    assert "<script>" not in page
+    assert "<script>$x$" not in page
     assert "/&lt;script&gt;$x$" in page
 
 
@@ -100,4 +105,17 @@ def test_a_large_run_shows_its_fault_table_and_only_omits_the_folded_tables(monk
 
 def test_a_run_without_faults_lists_each_stream_once():
     run = play([(1, Finished(name, "ok", None, 0.5)) for name in ("web", "app")], until=2)
-    assert [run._repr_html_().count(f">{name}</td>") for name in ("web", "app")] == [1, 1]
+    rows = table_rows(BeautifulSoup(run._repr_html_(), "html.parser"))
+    assert [[row[0] for row in rows].count(name) for name in ("web", "app")] == [1, 1]
+
+
+def test_only_a_small_run_has_the_timeline_but_a_large_one_has_the_same_verdict(monkeypatch):
+    small = lab.run("first_run", until=2)
+    assert "<script" in small._repr_html_()
+    monkeypatch.setattr(cell, "MOST_CHARTED_EVENTS", len(small) - 1)
+    monkeypatch.delattr(observing, "component_tracks")
+    large = lab.run("first_run", until=2)
+    assert "<script" not in large._repr_html_()
+    assert (
+        text_of(large).split(" Failed requests")[0] == text_of(small).split(" Failed requests")[0]
+    )

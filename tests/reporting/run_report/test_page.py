@@ -70,7 +70,7 @@ def test_page_shows_the_run_and_its_key_figures(shop: Recording, page: Page) -> 
 def test_first_screen_has_the_answer_and_the_overview(shop: Recording, html: str) -> None:
     page = BeautifulSoup(html, "html.parser")
     assert [each["id"] for each in page.select("section")[:2]] == ["answer", "overview"]
-    shown = {row["stream"]: (row["count"], row["p99"]) for row in read_table(html, "overview")}
+    shown = {row["stream"]: (row["count"], row["p99"]) for row in read_table(html, "totals")}
     rows = lab.percentiles(shop).frame.select("stream", "count", "p99").rows()
     assert shown == {stream: (f"{count:,}", duration_text(p99)) for stream, count, p99 in rows}
 
@@ -86,11 +86,15 @@ def test_page_draws_latency_once_and_folds_what_only_a_programmer_needs(
         "answer",
         "overview",
         "evidence",
-        "correlations",
+        "effects",
+        "totals",
+        "reading",
     ]
     assert [each["id"] for each in appendix.select("section[id]")] == [
+        "details",
         "anomalies",
         "trends",
+        "correlations",
         "method",
         "clients",
         "periods",
@@ -281,7 +285,8 @@ def test_page_shows_objectives_first() -> None:
     ]
     facts = msgspec.structs.replace(recording.facts, scenario={"objectives": objectives})
     page = BeautifulSoup(render(Recording(recording._parts, facts)), "html.parser")
-    rows = [[cell.text for cell in row.select("td")] for row in page.section.select("tbody tr")]
+    rows = [[cell.text for cell in row.select("td")] for row in page.select("#objectives tbody tr")]
+    assert "250 ms" in page.section.select_one(".verdict").text.replace("\xa0", " ")
     assert [row[1:3] for row in rows] == [["250 ms", "missed"], ["100 %", "met"]]
 
 
@@ -289,8 +294,8 @@ def parts_of(recording: Recording) -> tuple[list[str], list[str], list[str]]:
     """Return figures of the first stream, and the anchors above the appendix and within it."""
     page = BeautifulSoup(render(recording), "html.parser")
     appendix = page.select_one("details.appendix").extract()
-    row = read_table(str(page), "overview")[0]
-    figures = [row[name] for name in ("stream", "count", "failed", "p99") if name in row]
+    row = read_table(str(page), "totals")[0]
+    figures = [row[name] for name in ("stream", "count", "error rate", "p99") if name in row]
     anchors = ([each["id"] for each in part.select("section[id]")] for part in (page, appendix))
     return figures, *anchors
 
@@ -301,9 +306,10 @@ def test_page_of_requests_marks_failures_and_folds_the_table_of_an_only_client()
         for n in range(8)
     ]
     assert parts_of(play(ends, until=10.0)) == (
-        ["web", "8", "2", "100 ms"],
-        ["answer", "overview"],
+        ["web", "8", "25 %", "100 ms"],
+        ["answer", "overview", "evidence", "totals", "reading"],
         [
+            "details",
             "anomalies",
             "trends",
             "correlations",
@@ -323,17 +329,18 @@ def test_page_of_own_events_names_them_and_claims_no_success() -> None:
     sim.telemetry.emit("shop.sold", {"duration": 1})
     assert parts_of(sim.recording) == (
         ["shop.sold", "1", "—", "1 s"],
-        ["answer", "overview"],
-        ["anomalies", "trends", "correlations", "events", "again"],
+        ["answer", "overview", "totals", "reading"],
+        ["details", "anomalies", "trends", "correlations", "events", "again"],
     )
 
 
 def test_page_of_agents_or_of_resources_opens_with_the_overview_too() -> None:
     _, body, appendix = parts_of(votes(until=10)[0].recording)
-    assert body == ["answer", "overview", "evidence"]
+    assert body == ["answer", "overview", "evidence", "totals", "reading"]
     assert "chart-coordination" in appendix
     _, body, appendix = parts_of(kinds.simpy_model())
-    assert body == ["answer", "overview", "evidence", "breakdown"]
+    assert body == ["answer", "overview", "evidence", "totals", "reading"]
+    assert "breakdown" in appendix
     assert "resources-over-time" not in appendix  # the overview has them
 
 
@@ -352,6 +359,6 @@ def test_appendix_of_an_import_has_its_requests_with_filters_and_all_routes() ->
 def test_overview_counts_what_has_not_ended_and_invents_no_latency() -> None:
     failed = (1.0, e.request.Finished("web", "error", None, 0.1))
     figures, _, _ = parts_of(play([*[(0.0, e.request.Started("web"))] * 3, failed], until=2.0))
-    assert figures == ["web", "3", "1–3", "at least 2 s"]  # the two others may still succeed
+    assert figures == ["web", "3", "33.3–100 %", "at least 2 s"]  # the two others may still succeed
     untimed = formats.read_calls(pl.DataFrame({"time": [1.0, 2.0], "status": 200}), duration="none")
     assert parts_of(untimed)[0][-1] == "—"

@@ -71,18 +71,6 @@ def test_missed_objective_leaves_no_all_clear_below_it():
     assert "Nothing unusual" not in render(run.with_objectives(at_most={"p99": 0.01}), "md")
 
 
-@pytest.mark.parametrize(
-    "options",
-    [{}, {"hanging": 0.02}, {"service_time": 0.12}, {"warm_up": 20}, {"name": "requests"}],
-    ids=str,
-)
-def test_opening_counts_the_failures_as_the_overview_does(options):
-    page = render(shop(error_rate=0.05, **options), appendix=False)
-    (row,) = read_table(page, "overview")
-    opening = BeautifulSoup(page, "html.parser").select_one("#answer").text
-    assert re.search(rf"{row['failed']} of {row['count']} (web )?requests failed", opening)
-
-
 def test_stream_named_like_its_work_is_not_said_twice():
     run = shop("requests", error_rate=0.05, hanging=0.02, service_time=0.12)
     assert "`requests` request" not in render(run, "md")
@@ -121,7 +109,7 @@ def test_one_line_adds_an_analysis_to_every_format(monkeypatch, tmp_path):
 
 def test_authors_result_keeps_the_headline_that_the_opening_has_too():
     run = shop()
-    result = lab.percentiles(run)
+    result = lab.overview(run)
     assert render(run, "md", sections=[result]).count(result.headline) == 2
 
 

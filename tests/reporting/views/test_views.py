@@ -137,7 +137,7 @@ def test_log_without_durations_shows_its_failures_with_clock_times(tmp_path):
     page = render(formats.read(tmp_path / "access.log"))
     text = Page(page).text
     assert "of 9 requests failed, from 12:01:00 to 12:07:00 UTC" in text
-    tables = BeautifulSoup(page, "html.parser").select("#overview table")
+    tables = BeautifulSoup(page, "html.parser").select("#details table")
     (peaks,) = (table for table in tables if "most in flight" in table.text)
     assert "unknown" in [cell.text for cell in peaks.select("td")]
     assert "the number in progress is unknown" in text

@@ -97,7 +97,7 @@ def test_a_server_without_a_limit_has_no_utilisation(sim):
     assert ends(sim) == [4] * 50
     pool = worker_pools(sim.recording).row(0, named=True)
     assert (pool["workers"], pool["utilisation"], pool["all_busy"]) == (None, None, 0)
-    assert pool["finding"].startswith("The workers of api have no limit; 100 %")
+    assert pool["finding"].startswith("`api` has no limit on workers, and spent 100 %")
     (server,) = summarise(sim.recording).servers
     assert (server.workers, server.utilisation, server.mean_busy) == (None, None, 50)
 

@@ -306,7 +306,7 @@ def test_answer_names_a_full_queue_whose_waits_for_room_are_unknown(work, is_dou
         env.process(first_machine())
         env.process(second_machine())
 
-    answer, _ = finding(recorded(line))
+    answer = "; ".join(finding(recorded(line))[0]).replace("`", "")
     assert ("waits for room in buffer are not recorded" in answer) == is_doubted
 
 

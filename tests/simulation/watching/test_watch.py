@@ -178,7 +178,7 @@ def test_queue_that_is_replaced_during_the_run_has_no_figures():
     assert run.frame("simpy.resource").filter(change="lost").height == 1
     summary = summarise(run)
     assert [each.resource for each in summary.model_resources] == ["door"]
-    assert finding(run)[0].startswith("figures of desk are unknown")
+    assert finding(run)[0][0].startswith("figures of desk are unknown")
 
 
 def test_plain_list_as_the_queue_of_a_new_resource_is_followed(engine):

@@ -74,7 +74,7 @@ TYPES |= {
 # -- All sessions ----------------------------------------------------------------------------------
 
 
-@reads("{count} of {total:count} session[s] of agents failed " + _WHEN + " ({endings})")
+@reads("{count} of {total:count} [finished ]session[s] of agents failed " + _WHEN + " ({endings})")
 def failed_sessions(scene, count, total, endings, **when):
     times = sorted(session.end for session in _ended(scene) if session.failed)
     count.equals(len(times))

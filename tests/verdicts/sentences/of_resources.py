@@ -66,60 +66,29 @@ _DETOURS = {
 CAPACITIES = ("concurrency", "max_concurrent", "size", "tokens", "workers")
 
 
-@reads(
-    "{name} (capacity {capacity:number}, {busy:share} busy)",
-)
-def utilisation(scene, name, capacity, busy):
+@reads("the bottleneck is {name}")
+def bottleneck(scene, name):
     scene.service = name
-    capacity.lies_between(*_capacities(scene, name))
-    held = sum(_seconds(scene, name, HOLDS))
-    # An adaptive limit varies, and the share is of the slots that it had at each time.
-    fewest, most = (slots * scene.run.until for slots in _capacities(scene, name))
-    busy.lies_between(min(held / most, 1), (held + _unknown(scene, name)) / fewest)
+    require(name in scene.services or _rows(scene, name, *WAITS), f"there is no {name}")
 
 
-@reads("{name} (a rate limiter)")
-def rate_limiter(scene, name):
-    scene.service = name
-    require(scene.services[name]["kind"] == "rate_limiter", f"{name} is no rate limiter")
-
-
-@reads("unknown, because the evidence points to both {one:name} and {other:name}")
+@reads("the bottleneck is unknown, because the evidence points to both {one:name} and {other:name}")
 def two_suspects(scene, one, other):
     for name in (one, other):
         has_waits = sum(_seconds(scene, name, WAITS)) + _unknown(scene, name) > 0
         require(has_waits, f"nothing waited for {name}")
 
 
-@reads("waits attributed to it make up {share} of the time in the system")
-def share_of_the_time(scene, share):
+@reads("queueing caused by {name} is {share} of total latency")
+def share_of_the_time(scene, name, share):
     """No event says which waits it causes, but they are at most all waits."""
+    bottleneck(scene, name)
     until, requests = scene.run.until, scene.run.pieces("requests")
     of_requests = sum((until if each.end is None else each.end) - each.start for each in requests)
     replicas = {row["service_id"] for row in scene.run.rows("server.finished")}
     names = {*scene.services, *replicas, scene.service}
     waited = sum(sum(_seconds(scene, name, WAITS)) + _unknown(scene, name) for name in names)
     share.lies_between(EXACT, min(waited / max(of_requests, EXACT), 1))
-
-
-@reads("its mean queue was {length:number}")
-def mean_queue(scene, length):
-    waited, until = sum(_seconds(scene, scene.service, WAITS)), scene.run.until
-    length.lies_between(waited / until, (waited + _unknown(scene, scene.service)) / until)
-
-
-@reads("<requests|messages> waited {mean:duration} on average")
-def mean_wait(scene, mean):
-    waits = _seconds(scene, scene.service, WAITS)
-    unseen = len(_seconds(scene, scene.service, GIVING_UP)) + len(_open(scene))
-    # An outage also ends the calls that wait, and those never got a slot.
-    cut_short = [
-        row["wait"]
-        for row in _rows(scene, scene.service, "backend.served")
-        if not row["service_time"]
-    ]
-    most = (sum(waits) + _unknown(scene, scene.service)) / max(len(waits) - len(cut_short), 1)
-    mean.lies_between((sum(waits) - sum(cut_short)) / (len(waits) + unseen), most)
 
 
 @reads("it rejected {rejected:count} of {total:count} request[s]")
@@ -168,17 +137,17 @@ def second_bottleneck(scene, name, busy):
     busy.lies_between(0.9, 1)
 
 
-@reads("All {workers:count} workers of {name} were busy for {length:duration}")
-def all_workers_busy(scene, workers, name, length):
+@reads("{name} was full for {length:duration}")
+def all_workers_busy(scene, name, length):
     scene.service = name
     calls = _rows(scene, name, "server.finished")
-    workers.lies_between(*_capacities(scene, name))
+    fewest, most = _capacities(scene, name)
     ended = [(call["time"] - call["busy"], call["time"]) for call in calls]
     still_open = [(start, scene.run.until) for start in _open(scene)]
-    length.lies_between(*(_covered(spans, workers.value) for spans in (ended, ended + still_open)))
+    length.lies_between(_covered(ended, most), _covered(ended + still_open, fewest))
 
 
-@reads("{share} of their time they waited for {callee:name}")
+@reads("{share} of it blocked on {callee:name}")
 def workers_wait(scene, share, callee):
     own_work = _shares_of_own_work(scene)
     require(callee.partition(".")[0] in scene.services, f"there is no {callee}")
@@ -186,7 +155,7 @@ def workers_wait(scene, share, callee):
     share.lies_between((1 - max(own_work)) / 4, 1 - min(own_work))
 
 
-@reads("{share} of their time they waited for something unknown, such as a call that hung")
+@reads("{share} of it blocked on something unknown, such as a call that hung")
 def workers_wait_in_vain(scene, share):
     """In these systems, only a call that was cut short can have waited without an event."""
     calls = _rows(scene, scene.service, "server.finished")
@@ -198,7 +167,7 @@ def workers_wait_in_vain(scene, share):
     share.lies_between(0.5, min(most, in_vain / max(workers * all_busy, EXACT)))
 
 
-@reads("{share} of their time they worked")
+@reads("{share} of it working")
 def workers_work(scene, share):
     own_work = _shares_of_own_work(scene)
     share.lies_between(min(own_work), max(own_work))

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections import defaultdict
+from collections import Counter, defaultdict
 
 from tests.verdicts.oracle import LIMIT
 from tests.verdicts.sentences.figures import require
@@ -30,6 +30,29 @@ def errors(scene, errors, more):
     if more:
         more.lies_between(rest / listed[-1]["count"].value, rest)
     require(bool(rest) == bool(more), f"{len(failed)} requests failed")
+
+
+@reads("clients saw {errors}[ and {more:count} more]")
+def errors_seen(scene, errors, more):
+    seen = Counter(piece.last["error"] for piece in scene.run.pieces("requests") if piece.failed)
+    listed = items(_COUNTED_ERROR, errors)
+    for item in listed:
+        item["count"].equals(seen[item["error"]])
+    if more:
+        more.equals(len(seen) - len(listed))
+
+
+@reads(
+    "of the {work} in flight at the end, [{late:count} failed after the run][ and ]"
+    "[{stuck:count} never finished], which makes {total:count} failed {noun:work}"
+)
+def unfinished_failures(scene, late, stuck, total, noun):
+    tally = scene.tally
+    if late:
+        late.equals(tally.count("fails_late"))
+    if stuck:
+        stuck.lies_between(*tally.lost)
+    total.equals(tally.failures + (stuck.value if stuck else 0))
 
 
 @reads("[the ]{work} stood still from {since:time}")
