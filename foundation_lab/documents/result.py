@@ -3,13 +3,15 @@
 # ruff: noqa: PLC0415  (a result loads a format only when it is shown in it)
 from __future__ import annotations
 
+from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from foundation_lab._interface.suggestions import explains_keywords, unknown_attribute
 from foundation_lab.documents import html, text
-from foundation_lab.documents.blocks import Figure, KeyFigures, Section
-from foundation_lab.prose import sentence, sentences
+from foundation_lab.documents.blocks import Context, Figure, KeyFigures, Section
+from foundation_lab.output.links import LinkedPath
+from foundation_lab.prose import plain, sentence, sentences, statements_of
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -80,7 +82,7 @@ class Result:
         """Return a plotly figure of the result. See `lab.plot` for options such as `title`."""
         from foundation_lab.charts.plotly.figure import figure_of
 
-        return figure_of(self._chart(*args, **options).retitled(title))
+        return figure_of(self._plotted(*args, title=title, **options))
 
     @explains_keywords
     def report(
@@ -103,7 +105,7 @@ class Result:
                 evidence = [each for each in evidence if each.anchor != "appendix"]
             document = Document(self._title if title is None else title, [answer, *own, *evidence])
             write(document, output, numbers=numbers)
-        return output.path
+        return LinkedPath(output.path)
 
     def __repr__(self) -> str:
         return text.for_stdout(text.render(self._blocks()))
@@ -114,6 +116,16 @@ class Result:
     def _chart(self, *args: Any, **options: Any) -> Chart:
         """Return the chart that `plot` draws."""
         raise NotImplementedError
+
+    def _plotted(self, *args: Any, title: str | None = None, **options: Any) -> Chart:
+        """Return the chart as it stands alone: with the context and cautions, but no method."""
+        chart, card = self._chart(*args, **options), self._card
+        context = card.context or Context("")
+        said = statements_of([*context.facts, *card.cautions, *card.footer])
+        known = {sentence(plain(each)) for each in said}
+        notes = [context.text, *(each for each in chart.notes if sentence(each) not in known)]
+        cautions = [*card.cautions, *chart.cautions]
+        return replace(chart, notes=notes, cautions=cautions).retitled(title)
 
     def _blocks(self) -> Sequence[Block]:
         """Return the result as a notebook and `print` show it."""

@@ -11,7 +11,6 @@ from foundation_lab._interface.suggestions import refuse_unknown_keywords
 from foundation_lab.analytics.analyses.api import percentiles
 from foundation_lab.analytics.arguments import group_columns
 from foundation_lab.analytics.display import About, about_of
-from foundation_lab.analytics.explore.plot import analysis_chart
 from foundation_lab.analytics.explore.query import as_names
 from foundation_lab.analytics.frames import (
     Timed,
@@ -29,6 +28,7 @@ from foundation_lab.analytics.subjects import TAKE_RUNS, refuse_several, unmixed
 from foundation_lab.analytics.traces.sequence_rows import chart_of_request
 from foundation_lab.analytics.traces.waterfall import waterfall
 from foundation_lab.charts.drawing.chart import Chart
+from foundation_lab.documents.result import Result
 from foundation_lab.errors import warn
 from foundation_lab.recording import dataframes
 from foundation_lab.recording.ids import full_id
@@ -45,12 +45,10 @@ def _also_for_results(of_data: Callable[..., Chart]) -> Callable[..., Chart]:
 
     @wraps(of_data)
     def plot(result: Any, *arguments: Any, **options: Any) -> Chart:
-        if not callable(getattr(type(result), "_chart", None)):  # that of a figure is no method
-            refuse_unknown_keywords(of_data, options)
-            return of_data(result, *arguments, **options)
-        title = options.pop("title", None)
-        chart: Chart = result._chart(*arguments, **options)
-        return chart.retitled(title)
+        if isinstance(result, Result):
+            return result._plotted(*arguments, **options)
+        refuse_unknown_keywords(of_data, options)
+        return of_data(result, *arguments, **options)
 
     return plot
 
@@ -202,7 +200,7 @@ def _of_runs(
     if all(map(holds_series, runs.values())):
         return plot(time_series(runs, column=column, by=by, time=time))
     window = _common_window(runs, time)
-    return analysis_chart(percentiles(runs, column=column, by=by, time=time, window=window))
+    return percentiles(runs, column=column, by=by, time=time, window=window)._plotted()
 
 
 def _common_window(runs: Mapping[Any, Any], time: str) -> float | str:

@@ -61,7 +61,7 @@ def analysis_chart(result: Analysis, names: Sequence[str] = ()) -> Chart:
         chart = _columns(frame, data)
     else:
         chart = empty_chart(data.title, "There are no values to plot.")
-    notes = [*card.cautions, *card.footer, *chart.notes, *_notes(frame, data.analysis)]
+    notes = [*chart.notes, *_notes(frame, data.analysis)]
     return replace(chart, finding=finding, notes=notes)
 
 

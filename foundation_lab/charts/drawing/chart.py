@@ -149,6 +149,7 @@ class Chart:
         finding: What the data say about it. A picture has this as its title, and the topic below.
             A report leaves it out, because it has its own findings.
         notes: What the chart rests on and what it leaves out.
+        cautions: Why the result may mislead. A picture shows them; a report has its own.
         panels: The panels, from top to bottom.
         marks: The data, in the order of drawing.
         guides: Boxes, lines, texts and arrows.
@@ -165,6 +166,7 @@ class Chart:
     title: str
     finding: str = ""
     notes: Sequence[str] = ()
+    cautions: Sequence[str] = ()
     panels: Sequence[Panel]
     marks: Sequence[Mark] = ()
     guides: Sequence[Guide] = ()

@@ -15,18 +15,21 @@ from foundation_lab.charts.drawing.texts import (
     text_width,
 )
 from foundation_lab.charts.palette import BLACK, SOFT
+from foundation_lab.prose import plain, sentence, statements_of
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
 
     from foundation_lab.charts.drawing.chart import Chart
 
-TITLE_SIZE: Final = 18
+TITLE_LEFT: Final = 12
+_TITLE_SIZES: Final = range(18, 13, -1)
+"""From the size of a page's headings down to that of its text."""
 SUBTITLE_SIZE: Final = 12
-_HEADING_SIZE: Final = 13
-SMALL_HEADING_SIZE: Final = 11
+_HEADING_SIZE: Final = 14
+SMALL_HEADING_SIZE: Final = 12
 
-_WIDTH: Final = 760
+_WIDTH: Final = 820
 """The pixels of a line by `text_width`. Real text is a tenth narrower, and with its indentation
 fits a cell of JupyterLab beside the file browser, in a window of 1,200 pixels."""
 
@@ -36,23 +39,47 @@ _SLACK: Final = 1.2
 _BETWEEN_WORDS: Final = re.compile(r" (?!(?:[mµ]?s|min|h|%)(?!\w))")
 """Matches a space that does not stand before a unit."""
 
+_AFTER_CLAUSE: Final = re.compile(r"(?<=[.;:,]) ")
+
 
 def with_heading_wrapped(chart: Chart) -> Chart:
-    """Return a chart with its finding as the title, and with room for all lines of its heading."""
-    title, notes = chart.title, chart.notes
+    """Return a chart with its finding as the title, and with room for all lines of its heading.
+
+    A finding takes one line. If it is too long even in small type, its last clauses continue in
+    the subtitle, or else all of it does. Only a title that the user gave takes several lines.
+    """
+    title, rest, notes = chart.title, "", chart.notes
     if chart.finding:
-        title, notes = chart.finding, (chart.title, *chart.notes)
-    lines = _wrapped([title], TITLE_SIZE), _wrapped(notes, SUBTITLE_SIZE)
-    # A chart that was read from a figure has its lines already, and the room for them.
-    room = round(_height(*lines) - _height(title, "".join(notes)))
+        title, rest = _first_line(chart.finding)
+        notes = (chart.title, *notes) if title else notes
+        title = title or chart.title
+    below = [[rest], notes, *([each] for each in cautions_of(chart))]
+    subtitle = "\n".join(filter(None, (_wrapped(each, SUBTITLE_SIZE) for each in below)))
+    lines = _wrapped([title], title_size(title)), subtitle
+    room = max(
+        0, round(_height(*lines) - _height("", ""))
+    )  # the margin has room for a line of each
     return replace(
         chart,
         title=lines[0],
         finding="",
-        notes=[lines[1]],
+        notes=[subtitle],
+        cautions=(),
         height=chart.height + room,
         margins=chart.margins._replace(top=chart.margins.top + room),
     )
+
+
+def title_size(title: str) -> int:
+    """Return the largest size at which a title fits one line, or else the smallest."""
+    fitting = (size for size in _TITLE_SIZES if text_width(title, size) <= _WIDTH)
+    return _TITLE_SIZES[-1] if "\n" in title else next(fitting, _TITLE_SIZES[-1])
+
+
+def cautions_of(chart: Chart) -> list[str]:
+    """Return the cautions of a chart as they are displayed."""
+    texts = (plain(sentence(each)) for each in statements_of(chart.cautions))
+    return [f"⚠ {text}" for text in dict.fromkeys(texts)]
 
 
 def headings_of(chart: Chart) -> list[Label]:
@@ -102,8 +129,18 @@ def _panel_below(label: Label, chart: Chart) -> int | None:
     return None
 
 
+def _first_line(finding: str) -> tuple[str, str]:
+    """Return as many clauses of a finding as fit a title, which may be none, and the rest."""
+    clauses = _AFTER_CLAUSE.split(finding)
+    for count in range(len(clauses), 0, -1):
+        line = " ".join(clauses[:count])
+        if text_width(line, _TITLE_SIZES[-1]) <= _WIDTH and line.count("(") <= line.count(")"):
+            return line, " ".join(clauses[count:])
+    return "", finding
+
+
 def _height(title: str, subtitle: str) -> float:
-    return text_height(title, TITLE_SIZE) + text_height(subtitle, SUBTITLE_SIZE)
+    return text_height(title, title_size(title)) + text_height(subtitle, SUBTITLE_SIZE)
 
 
 def _wrapped(texts: Iterable[str], size: float) -> str:

@@ -7,17 +7,61 @@ exchanges those for their `palette.IN_DARK_THEME` counterparts whenever it gets 
 from __future__ import annotations
 
 import re
-from functools import cache
 from typing import Any, Final
 
 from plotly.io import templates
 
-from foundation_lab.charts.palette import BLACK, IN_DARK_THEME, SOFT, WHITE, translucent
+from foundation_lab.charts.palette import (
+    AXIS,
+    BLACK,
+    BLUE,
+    FILL,
+    GRID,
+    IN_DARK_THEME,
+    SERIES_COLOURS,
+    SOFT,
+    WHITE,
+    translucent,
+)
 from foundation_lab.charts.svg.elements import channels
 
 _IN_LIGHT_THEME: Final = {dark: light for light, dark in IN_DARK_THEME.items()}
 
 _MID_GREY: Final = 128
+
+_AXIS: Final = {
+    "automargin": True,
+    "gridcolor": GRID,
+    "linecolor": AXIS,
+    "zerolinecolor": AXIS,
+    "spikecolor": SOFT,
+    "spikethickness": 1,
+    "ticklabelstandoff": 4,
+    "tickfont": {"color": SOFT},
+    "title": {"font": {"color": SOFT, "size": 12}, "standoff": 10},
+}
+_TEMPLATE: Final = {
+    "layout": {
+        "font": {"color": BLACK, "size": 12},
+        "title": {"subtitle": {"font": {"color": SOFT}}},
+        "paper_bgcolor": WHITE,
+        "plot_bgcolor": WHITE,
+        "colorway": SERIES_COLOURS,
+        "colorscale": {"sequential": [[0, FILL], [1, BLUE]]},
+        "xaxis": _AXIS,
+        "yaxis": _AXIS,
+        "hoverlabel": {
+            "align": "left",
+            "bgcolor": WHITE,
+            "bordercolor": AXIS,
+            "font": {"color": BLACK},
+        },
+        "shapedefaults": {"line": {"color": BLACK}},
+        "annotationdefaults": {"arrowcolor": BLACK, "arrowhead": 0, "arrowwidth": 1},
+    },
+    "data": {"heatmap": [{"type": "heatmap", "colorbar": {"outlinewidth": 0, "thickness": 12}}]},
+}
+"""The look of the pages. What a user adds takes it too, and so follows a dark theme."""
 
 
 def initial_template() -> dict[str, Any]:
@@ -29,7 +73,7 @@ def initial_template() -> dict[str, Any]:
         ).to_plotly_json()
         if is_dark(template):
             return template
-    return _light_template()
+    return _TEMPLATE
 
 
 def is_dark(template: dict[str, Any]) -> bool:
@@ -51,15 +95,6 @@ def recolour(figure: Any, *, dark: bool) -> None:
         attributes = part.to_plotly_json()
         if changes := _changes(attributes, colours if "bgcolor" in attributes else without_white):
             part.update(changes)
-
-
-@cache
-def _light_template() -> dict[str, Any]:
-    template: dict[str, Any] = templates["plotly_white"].to_plotly_json()
-    layout = template["layout"]
-    layout.setdefault("font", {})["color"] = BLACK
-    layout.setdefault("title", {})["subtitle"] = {"font": {"color": SOFT}}
-    return template
 
 
 def _changes(attributes: dict[str, Any], colours: dict[str, str]) -> dict[str, Any]:

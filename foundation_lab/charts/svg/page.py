@@ -4,8 +4,13 @@ from __future__ import annotations
 
 from typing import Final, NamedTuple
 
-from foundation_lab.charts.drawing.chart import USUAL_MARGINS, Chart, Panel
-from foundation_lab.charts.drawing.heading import TITLE_SIZE, headings_of, with_heading_wrapped
+from foundation_lab.charts.drawing.chart import Chart, Panel
+from foundation_lab.charts.drawing.heading import (
+    TITLE_LEFT,
+    headings_of,
+    title_size,
+    with_heading_wrapped,
+)
 from foundation_lab.charts.drawing.incidents import with_incidents_drawn
 from foundation_lab.charts.drawing.labels import fitted
 from foundation_lab.charts.drawing.scales import Tick
@@ -84,14 +89,13 @@ def picture(chart: Chart) -> str:
     width = chart.width or elements.PICTURE_WIDTH
     whole = _area_of_panels(chart, plots, width)
     legend, height = _legend(chart, width, whole.bottom + _LEGEND_BELOW)
-    title_x = min(whole.left, USUAL_MARGINS.left)
-    subtitle_top = _TITLE_TOP + text_height(chart.title, TITLE_SIZE) + 2
+    subtitle_top = _TITLE_TOP + text_height(chart.title, title_size(chart.title)) + 2
     dark_theme = f".themed{{color-scheme:dark}}{elements.theme_rules()}"
     parts = [
         f"<style>@media (prefers-color-scheme:dark){{{dark_theme}}}</style>",
         elements.area(elements.rectangle((0, width), (0, height)), WHITE),
-        text(chart.title, title_x, _TITLE_TOP, "left", "top", size=TITLE_SIZE),
-        text(chart.subtitle, title_x, subtitle_top, "left", "top", colour=SOFT),
+        text(chart.title, TITLE_LEFT, _TITLE_TOP, "left", "top", size=title_size(chart.title)),
+        text(chart.subtitle, TITLE_LEFT, subtitle_top, "left", "top", colour=SOFT),
         _panels(chart, plots, whole),
         legend,
     ]

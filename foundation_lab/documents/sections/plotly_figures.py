@@ -6,10 +6,12 @@ plotly's script, which adds almost 5 MB to the page, but is the only one to know
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final
 
 from plotly.io import to_json
 
+from foundation_lab.charts.drawing.heading import cautions_of
 from foundation_lab.charts.page.graphic import PLOTLY, in_script
 from foundation_lab.charts.palette import BLACK
 from foundation_lab.charts.plotly.figure import chart_of
@@ -39,11 +41,14 @@ _NEEDS: Final = {
     **dict.fromkeys(("scattergeo", "choropleth"), "online map data"),
 }
 
+_NO_SCRIPT: Final = "<noscript>This figure needs scripts, which this viewer blocks.</noscript>"
+"""JupyterLab runs none in a page that it opens, until the user clicks "Trust HTML"."""
+
 
 def drawn(figure: Any) -> Chart | Markup:
     """Return a figure as a chart, or as the data for plotly's script."""
     if chart := chart_of(figure):
-        return chart
+        return replace(chart, notes=[*cautions_of(chart), *chart.notes])
     content = figure.to_dict()
     for part in (content, *content.get("frames", ())):
         for trace in part.get("data", ()):
@@ -59,7 +64,7 @@ def drawn(figure: Any) -> Chart | Markup:
     theme = _theme_of(content["layout"])
     data = f'<script type="application/json">{text}</script>'
     style = page_style() if theme == "ours" else ""
-    return Markup(f'{style}<div class="plotly-figure {theme}">{data}</div>', PLOTLY)
+    return Markup(f'{style}<div class="plotly-figure {theme}">{data}</div>{_NO_SCRIPT}', PLOTLY)
 
 
 def title_of(figure: Any) -> str:

@@ -107,7 +107,7 @@ class Best(Result):
         """
         from foundation_lab.charts.plotly.figure import figure_of  # noqa: PLC0415  (plotly is heavy)
 
-        return figure_of(self._chart(labels=labels).retitled(title))
+        return figure_of(self._plotted(title=title, labels=labels))
 
     @cached_property
     def _card(self) -> Card:

@@ -90,7 +90,7 @@ def test_rows_that_are_left_out_are_counted_in_the_subtitle():
         (lab.percentiles(calls, by="host"), "the first 30 of 50 rows"),
         (analytics.heat_map(calls, by="host", bins=2), "the first 8 of 50 groups"),
     ):
-        assert charts.plot(result).layout.title.subtitle.text.endswith(note)
+        assert note in charts.plot(result).layout.title.subtitle.text
 
 
 def test_windows_of_several_groups_have_a_line_each(calls):

@@ -1,6 +1,7 @@
-"""Titles and subtitles take as many lines as they need, and lose no word."""
+"""A finding takes one line of title, the subtitle as many as it needs, and no word is lost."""
 
 import polars as pl
+import pytest
 
 from foundation_lab import lab
 from foundation_lab.charts.drawing.canvas import Canvas
@@ -12,27 +13,39 @@ from tests.reporting.drawn import Picture
 LONG = "From 120 s to 164 s, 97.2 % of the requests of orders failed instead of 0 %, " * 3 + "alas"
 
 
-def figure(finding="", notes=()):
+def figure(finding="", notes=(), title=None):
     canvas = Canvas("Topic")
     canvas.add(Line("line", [0, 1], [0, 1]))
     canvas.finding, canvas.notes = finding, list(notes)
-    return figure_of(canvas.finish())
+    return figure_of(canvas.finish().retitled(title))
 
 
 def test_long_texts_are_whole_and_the_panels_keep_their_height():
     short, long = figure().layout, figure(LONG, [LONG, "a note"]).layout
-    titles, subtitles = long.title.text.split("<br>"), long.title.subtitle.text.split("<br>")
-    assert " ".join(titles) == LONG
-    assert " ".join(subtitles) == f"Topic {LONG} · a note"
-    assert max(text_width(line, 18) for line in titles) <= 760
-    assert max(text_width(line, 12) for line in subtitles) <= 760
-    assert not any(line.startswith(("s ", "s,", "%")) for line in titles + subtitles)
-    assert long.margin.t - short.margin.t == long.height - short.height >= 24 * (len(titles) - 1)
+    title, subtitles = long.title.text, long.title.subtitle.text.split("<br>")
+    assert title.endswith(",")
+    assert " ".join([title, *subtitles]) == f"{LONG} Topic {LONG} · a note"
+    assert text_width(title, long.title.font.size) <= 820
+    assert max(text_width(line, 12) for line in subtitles) <= 820
+    assert not any(line.startswith(("s ", "s,", "%")) for line in subtitles)
+    assert long.margin.t - short.margin.t == long.height - short.height >= 15 * (len(subtitles) - 2)
+
+
+@pytest.mark.parametrize(("words", "size"), [(10, 18), (17, 16), (20, 14)])
+def test_title_is_as_large_as_one_line_allows(words, size):
+    finding = " ".join(["node"] * words)
+    title = figure(finding).layout.title
+    assert (title.text, title.font.size) == (finding, size)
+
+
+def test_finding_without_a_clause_that_fits_follows_the_topic():
+    title = figure("node " * 19 + "(a, b, c, d)").layout.title
+    assert (title.text, title.subtitle.text) == ("Topic", "node " * 19 + "(a, b, c, d)")
 
 
 def test_word_that_is_longer_than_a_line_is_broken():
-    lines = figure("W" * 100).layout.title.text.split("<br>")
-    assert [len(line) for line in lines] == [42, 42, 16]
+    lines = figure(title="W" * 100).layout.title.text.split("<br>")
+    assert [len(line) for line in lines] == [58, 42]
 
 
 def test_picture_has_all_lines_above_its_panel():

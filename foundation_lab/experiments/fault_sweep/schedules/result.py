@@ -187,6 +187,8 @@ class FaultSchedules(Result):
         finding = f"{code(found.name)} breaks with seed {found.hit.probe.seed}"
         if math.isfinite(found.hit.time):
             finding += f" at {duration_text(found.hit.time)}"
+        if self.interrupted:
+            finding = f"{sentence(PARTIAL)} {finding}"
         return timeline(self.schedule(row), self._call.timing, finding, found.hit.time)
 
 

@@ -311,6 +311,9 @@ def test_ctrl_c_keeps_what_was_found(found, is_shrinking):
     assert some.headline.startswith("Partial result")
     assert f"after {some.runs} runs" in str(warned.pop(RunInterrupted).message)
     if is_shrinking:
+        title = some.plot().layout.title
+        assert title.text.startswith("Partial result")
+        assert "Shrinking did not finish" in title.subtitle.text
         assert some.cautions[0].startswith("Shrinking did not finish")
         assert not some.frame["minimal"].item()
         assert breaks(till, some.frame["seed"].item(), some.schedule(0))
