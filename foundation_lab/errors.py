@@ -416,9 +416,22 @@ def warn(message: str, category: type[Warning] | None = None, *, is_certain: boo
     """
     category = category or DoubtfulUserWarning
     frame, level = users_frame()
-    warnings.warn(message, category, stacklevel=level)
+    if cell := _cell_of(frame):
+        module = frame.f_globals
+        registry = module.setdefault("__warningregistry__", {})
+        name = module.get("__name__", "__main__")
+        warnings.warn_explicit(message, category, cell, frame.f_lineno, name, registry)
+    else:
+        warnings.warn(message, category, stacklevel=level)
     if is_certain and TEST_WATCHERS:
         TEST_WATCHERS[-1](message, category, frame)
+
+
+def _cell_of(frame: FrameType) -> str:
+    """Return the name of a notebook's cell, whose code has a temporary path as its file name."""
+    shell = getattr(sys.modules.get("IPython"), "get_ipython", lambda: None)()
+    name_of = getattr(getattr(shell, "compile", None), "format_code_name", lambda _: None)
+    return " ".join(name_of(frame.f_code.co_filename) or ())
 
 
 def users_frame() -> tuple[FrameType, int]:

@@ -1,1 +1,4 @@
-"""Shell commands for error messages: `shell` quotes them and `installation` builds pip commands."""
+"""Shell commands for error messages.
+
+`shell` quotes them, `installation` builds pip commands, and `model_files` names a file's model.
+"""

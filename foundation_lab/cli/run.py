@@ -15,6 +15,7 @@ from warnings import catch_warnings
 import typer
 
 from foundation_lab import lab
+from foundation_lab._shell_hints.model_files import model_reference
 from foundation_lab.cli.app import (
     INTERRUPTED,
     MISSED,
@@ -154,7 +155,7 @@ def run(
             "--row-limit": row_limit,
             "--notify": notify or None,
         }
-        remedy = f"To run a model function, add its name, as in {scenario}:shop."
+        remedy = f"To run a model function, add its name, as in {model_reference(scenario)}."
         _refuse_options(of_scenarios, f"Configure this in the script instead. {remedy}")
         _run_script(scenario, arguments or [], seed or 0, warm_up, time_unit, saving)
         return

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 from foundation_lab.charts.page.graphic import Graphic
 from foundation_lab.charts.svg.elements import safe
 from foundation_lab.documents.page import page
+from foundation_lab.output.links import LinkedPath
 from foundation_lab.output.ownership import VIEW
 from foundation_lab.output.pages import write_page
 from foundation_lab.output.reservation import expanded, reserved
@@ -47,7 +48,7 @@ class View(Graphic):
         """
         with reserved(path, VIEW) as output:
             write_page(output, self.page)
-        return expanded(path)
+        return LinkedPath(expanded(path))
 
     def page(self) -> str:
         """Return the page that `save` writes."""

@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 
 INTERRUPTED: Final = Caution(
     "interrupted",
-    "Ctrl-C ended the run early, so the results cover only a part of it",
+    "the run was interrupted, so the results cover only a part of it",
     "run it again to the end",
 )
 UNREAD: Final = "unread_records"

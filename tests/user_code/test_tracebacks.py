@@ -182,3 +182,18 @@ def test_group_passes_on_its_first_member_and_has_all_in_its_chain():
     group = ExceptionGroup("both", [first, second])
     assert list(down_to_original(group)) == [group, first]
     assert list(chain_of(group)) == [group, first, second]
+
+
+def test_warning_in_a_notebook_names_the_cell_and_obeys_the_filters():
+    program = """
+from ipykernel.compiler import XCachingCompiler
+from IPython import InteractiveShell
+shell = InteractiveShell.instance(compiler_class=XCachingCompiler)
+shell.run_cell("from foundation_lab.errors import warn\\nwarn('first')", store_history=True)
+shell.run_cell("import warnings\\nwarnings.filterwarnings('ignore', module='__main__')")
+shell.run_cell("warn('second')")
+"""
+    done = subprocess.run(
+        [sys.executable, "-c", program], capture_output=True, text=True, check=True
+    )
+    assert re.fullmatch(r"Cell In\[\d\]:2: DoubtfulUserWarning: first\n", done.stderr)

@@ -22,6 +22,7 @@ from foundation_lab.experiments.comparison.sliders import MOST_SETTINGS, sliders
 from foundation_lab.experiments.comparison.time_series import successes_over_time
 from foundation_lab.experiments.comparison.verdicts import by_stream, judge
 from foundation_lab.experiments.settings import VARIANT
+from foundation_lab.output.links import LinkedPath
 from foundation_lab.output.ownership import VIEW
 from foundation_lab.output.reservation import reserved
 from foundation_lab.prose import code
@@ -84,7 +85,7 @@ class SweepView(Result):
         """
         with reserved(path, VIEW) as output:
             self._write(output)
-        return output.path
+        return LinkedPath(output.path)
 
     def _write(self, output: Output) -> None:
         write(Document(self._title, self._report()), output, generator="foundation-lab view")

@@ -197,7 +197,8 @@ def _missed_cell(finding: Finding) -> Worded:
 def _on_interruption(found: FaultSweep) -> Iterator[str]:
     if found._undecided:
         undecided = first_few(map(_name, found._undecided), _MOST_UNDECIDED)
-        yield f"Ctrl-C left {count_text(len(found._undecided), 'fault')} undecided: {undecided}"
+        faults = count_text(len(found._undecided), "fault")
+        yield f"the interruption left {faults} undecided: {undecided}"
 
 
 def _doubts(findings: Sequence[Finding]) -> Iterator[str]:

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
+from foundation_lab._shell_hints.model_files import model_reference
 from foundation_lab.errors import EventsNotKept, SimulationFailed
 from foundation_lab.output.reservation import expanded, interrupts
 from foundation_lab.simulation.concurrency.turns import private_modules, replaced, turn_of_a_model
@@ -76,7 +77,7 @@ def run_script(
         raise EventsNotKept(
             f"{path} did not run a SimPy environment in this process. Make sure that the script "
             "runs its model without worker processes, or specify a model function, as in "
-            f"{path}:shop"
+            f"{model_reference(path)}"
         )
     return recording
 

@@ -271,7 +271,7 @@ def test_ctrl_c_within_a_round_keeps_its_decided_rows_and_names_the_others():
         found = swept(kiosk, *faults, durations=[2], progress=ctrl_c, **ERRORS)
     assert found.frame["verdict"].to_list() == ["limit missed", "tolerated"]
     assert found.headline.startswith("Partial result of an interrupted search, with 2 of 3 faults")
-    assert found.cautions == ["Ctrl-C left 1 fault undecided: `api` pause."]
+    assert found.cautions == ["The interruption left 1 fault undecided: `api` pause."]
 
 
 def test_total_of_the_progress_never_grows():

@@ -97,6 +97,19 @@ def test_script_without_a_model_is_refused(script):
         lab.run(script.with_name("shop_settings.py"))
 
 
+def test_file_that_only_defines_a_model_is_refused_with_the_name_of_its_function(tmp_path):
+    file = tmp_path / "models.py"
+    file.write_text(
+        "def rate(): ...\n"
+        "def bakery(seed=1): return Simulation(seed=seed)\n"
+        "def guest(env): yield\n"
+        "def _old(seed): return Simulation(seed=seed)\n"
+    )
+    for call in (lab.run, lambda path: lab.run(path, until=1), lab.sweep):
+        with pytest.raises((EventsNotKept, ValueError), match=r"models\.py:bakery"):
+            call(file)
+
+
 def test_options_of_the_other_kind_of_model_are_refused(script):
     with pytest.raises(ValueError, match="until=5 applies only to a scenario"):
         lab.run(script, until=5)
