@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from dataclasses import replace
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 import numpy as np
 
@@ -19,13 +20,20 @@ from foundation_lab.recording.work.kinds import JOURNEYS, REQUESTS, end_to_end_n
 from foundation_lab.units.formatting import count_text, number_text
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Mapping, Sequence
 
     from foundation_lab.analytics.streams.streams import Stream
     from foundation_lab.recording.events import Events
 
 FEW_RESOURCES: Final = 8
 """With more resources, having a queue is too common to deserve a colour."""
+
+
+class Severity(NamedTuple):
+    """The failures and the p99 of a stream, which decide whether one of many gets a colour."""
+
+    failures: float
+    tail: float
 
 
 def context_of(run: Events, *, with_resources: bool = True) -> Context:
@@ -90,24 +98,37 @@ def _names_in(runs: Sequence[Events], *, with_resources: bool) -> Names:
     journeys = {end_to_end_name(stream.group): stream.name for stream in own}
     targets = [name for run in runs for name in fault_spans(run)["service"].drop_nulls()]
     rows = [row for run in runs for row in usage_rows(run)] if with_resources else []
-    resources = list(dict.fromkeys(row["resource"] for row in rows))
-    queued = [row["resource"] for row in rows if row["mean_queue"]]
+    queues: dict[str, float] = {}
+    for row in rows:
+        queues[row["resource"]] = queues.get(row["resource"]) or row["mean_queue"] or 0
+    severities = dict.fromkeys((stream.name for stream in own), Severity(0, 0))
+    for stream in own if len(severities) > COLOURED_NAMES else ():  # or else all get a colour
+        severities[stream.name] = Severity(*map(max, severities[stream.name], _severity(stream)))
+    names = names_among(severities, journeys, targets, queues)
+    return replace(names, streams=frozenset(each.name for each in streams))
 
-    names = list(dict.fromkeys(stream.name for stream in own))
-    coloured = names if len(names) <= COLOURED_NAMES else _most_notable(own)
-    coloured = [*coloured, *targets, *(queued if len(resources) <= FEW_RESOURCES else ())]
+
+def names_among(
+    streams: Mapping[str, Severity],
+    journeys: Mapping[str, str],
+    targets: Sequence[str],
+    queues: Mapping[str, float],
+) -> Names:
+    """Return `names_in`, given the streams, the faults' targets and each resource's mean queue."""
+    coloured = list(streams)
+    if len(streams) > COLOURED_NAMES:
+        failing = max(streams, key=lambda name: streams[name].failures)
+        slowest = max(streams, key=lambda name: streams[name].tail)
+        coloured = [failing, slowest] if streams[failing].failures else [slowest]
+    coloured += targets
+    if len(queues) <= FEW_RESOURCES:
+        coloured += [name for name, queue in queues.items() if queue]
     # A label of a stream must not depend on whether the resources were measured.
-    labels = short_labels([*resources, *targets]) | short_labels(names)
-    return Names(colours_of(coloured), labels, journeys, frozenset(each.name for each in streams))
+    labels = short_labels([*queues, *targets]) | short_labels(streams)
+    return Names(colours_of(coloured), labels, journeys, frozenset([*streams, *journeys]))
 
 
-def _most_notable(streams: Sequence[Stream]) -> list[str]:
-    """Return the stream with the most failures, if any has some, and the slowest."""
-
-    def tail(stream: Stream) -> float:
-        latencies = stream.items.latencies
-        return float(np.quantile(latencies, 0.99)) if len(latencies) else 0
-
-    failing = max(streams, key=lambda stream: stream.items.failures)
-    slowest = max(streams, key=tail)
-    return [failing.name, slowest.name] if failing.items.failures else [slowest.name]
+def _severity(stream: Stream) -> Severity:
+    latencies = stream.items.latencies
+    tail = float(np.quantile(latencies, 0.99)) if len(latencies) else 0
+    return Severity(stream.items.failures, tail)

@@ -41,6 +41,11 @@ class Names:
         """Return a colour of the palette, which is grey for a name that has none."""
         return self.colours.get(self.journeys.get(name, name), GREY)
 
+    @property
+    def of_streams(self) -> dict[str, str]:
+        """The colour of each stream."""
+        return {name: self.colour(name) for name in sorted(self.streams)}
+
     def is_dashed(self, name: str) -> bool:
         """Return whether a name shares its colour with its client."""
         return name in self.journeys

@@ -58,8 +58,8 @@ _TOKENS = {
 
 IN_DARK_THEME = {light: dark for light, (_, dark) in _TOKENS.items()}
 
-_OF_NAMES = (BLUE, ORANGE, GREEN, PURPLE, PINK)
-COLOURED_NAMES = len(_OF_NAMES)
+NAME_COLOURS = (BLUE, ORANGE, GREEN, PURPLE, PINK)
+COLOURED_NAMES = len(NAME_COLOURS)
 
 OUTCOME_COLOURS = {
     "ok": GREEN,
@@ -77,14 +77,13 @@ STATE_COLOURS = {
     "metrics_only": SKY,
     "down": BLACK,
 }
-PERCENTILE_COLOURS = {"p50": SKY, "p95": BLUE, "p99": BLACK}
-FAULT_COLOUR = PURPLE
+FAULT_COLOUR = BLACK
 UNUSUAL_COLOUR = ORANGE
 """The colour of a period that an analysis found, which may lie on the band of a fault."""
 ALERT_COLOUR = RED
 RESOLVED_COLOUR = GREEN
-SERIES_COLOURS = (BLUE, ORANGE, GREEN, RED, PINK, SKY, PURPLE, GOOD, BLACK, GREY)
-"""The colours of other series, in order."""
+BAND = "rgba(135,145,156,0.14)"
+"""The grey of a fault's band in a picture."""
 
 
 def colours_of(names: Iterable[str]) -> dict[str, str]:
@@ -93,7 +92,7 @@ def colours_of(names: Iterable[str]) -> dict[str, str]:
     >>> colours_of(["web", "db", "web"]) == {"web": BLUE, "db": ORANGE}
     True
     """
-    return dict(zip(dict.fromkeys(names), _OF_NAMES, strict=False))
+    return dict(zip(dict.fromkeys(names), NAME_COLOURS, strict=False))
 
 
 def in_either_theme(colour: str) -> str:

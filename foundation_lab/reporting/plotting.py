@@ -23,6 +23,7 @@ from foundation_lab.analytics.objectives.frame import table_behind
 from foundation_lab.analytics.plots import streams as stream_plots
 from foundation_lab.analytics.plots.frames import frame_chart
 from foundation_lab.analytics.plots.objectives import objective_chart
+from foundation_lab.analytics.run_names import names_in
 from foundation_lab.analytics.runs import require_runs, stacked
 from foundation_lab.analytics.subjects import TAKE_RUNS, refuse_several, unmixed
 from foundation_lab.analytics.traces.sequence_rows import chart_of_request
@@ -142,7 +143,10 @@ def _of_anything(
         is_whole = (column, by, time) == (None, None, "time")
         run = result
         result, about = _of_run(run, series, as_names(by), is_whole=is_whole)
-        about = replace(about, parts={**about.parts, "run": code_for(run)})
+        parts: dict[str, Any] = {"run": code_for(run)}
+        if by is None:  # or else its lines are groups, and not the run's streams and services
+            parts["names"] = names_in(run, with_resources=False)
+        about = replace(about, parts={**about.parts, **parts})
     elif not dataframes.is_frame(result):
         refuse_several(result)
         raise TypeError(

@@ -8,15 +8,13 @@ import pytest
 from foundation_lab.charts import palette
 from foundation_lab.charts.drawing.canvas import Canvas
 from foundation_lab.charts.drawing.chart import Axis, RunTime
-from foundation_lab.charts.drawing.marks import Line, Request
-from foundation_lab.charts.drawing.timeline import Timeline
+from foundation_lab.charts.drawing.marks import Heat, Line, Request
 from foundation_lab.charts.page.graphic import graphic_of
 from foundation_lab.charts.shapes.dots import Column, Dots, dots
-from foundation_lab.charts.shapes.grid import Row, Strips, grid
 from foundation_lab.documents.blocks import Figure, Section
 from foundation_lab.documents.page import render
 from foundation_lab.units.clock import Clock
-from foundation_lab.units.values import PER_SECOND, SECONDS, Formatter
+from foundation_lab.units.values import PER_SECOND, SECONDS
 from tests.reporting.chromium import CHROMIUM, FLAGS, FLAWS, NEEDS_CHROMIUM
 
 pytestmark = NEEDS_CHROMIUM
@@ -38,9 +36,12 @@ def latency(end=100):
 
 def strips():
     values = np.arange(1, 21).repeat(10).reshape(20, 10).astype(float)
-    panels = [Strips(f"load {n}", PER_SECOND, NAMES, range(0, 101, 10), values) for n in range(5)]
-    write = Formatter(CLOCK)
-    return grid("Strips", Timeline(write.clock, (0, 100)), [Row("streams", panels)])
+    x = Axis("time (s)", range=(0, 100), time=RunTime(CLOCK, 0, 100))
+    y = Axis(range=(20, 0), ticks=[n + 0.5 for n in range(20)], tick_labels=NAMES)
+    canvas = Canvas("Strips", x, y, panel_height=300)
+    shades = [(0, palette.PALE), (1, palette.BLUE)]
+    canvas.add(Heat("load", range(0, 101, 10), range(21), values, shades, unit=PER_SECOND))
+    return canvas.finish()
 
 
 def estimates():
@@ -116,8 +117,8 @@ def test_nothing_is_cut_off_or_overprinted(page, width, media):
 
 def test_each_wrapped_panel_shows_the_ends_of_long_names(page):
     whole_ends = "(all) => all.filter((e) => e.checkVisibility() && e.scrollWidth <= e.clientWidth)"
-    ends = page.locator("#strips .scale u").evaluate_all(f"{whole_ends}.map((e) => e.textContent)")
-    assert [end[-2:] for end in ends] == [name[-2:] for name in NAMES] * 5
+    ends = page.locator("#dots .scale u").evaluate_all(f"{whole_ends}.map((e) => e.textContent)")
+    assert [end[-2:] for end in ends] == [name[-2:] for name in NAMES[:4]] * 3
 
 
 @pytest.mark.parametrize(("across", "time"), [(0.02, 0), (0.52, 50), (0.98, 100)])
@@ -199,11 +200,11 @@ def luminance(colour):
 
 def test_lines_stand_out_in_a_dark_notebook(phone):
     chart = latency()
-    colours = [*palette.SERIES_COLOURS, *palette.ordered_colours(9)]
+    colours = [*palette.colours_of("abcde").values(), palette.GREY, *palette.ordered_colours(9)]
     chart = replace(chart, marks=[replace(chart.marks[0], colour=each) for each in colours])
     phone.goto("about:blank")
     phone.set_content(f'<body style="color:#fff">{graphic_of(chart).output()}</body>')
-    ground = phone.locator(".panel").evaluate("(e) => getComputedStyle(e).backgroundColor")
+    ground = phone.locator(".fl").evaluate("(e) => getComputedStyle(e).backgroundColor")
     lines = phone.locator(".mark path").evaluate_all(
         "(a) => a.map((e) => getComputedStyle(e).stroke)"
     )

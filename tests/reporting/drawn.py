@@ -26,7 +26,7 @@ def number(label):
         return 60 * int(found[1]) + int(found[2])
     if re.fullmatch("[a-z]", label):
         return ord(label) - ord("a")
-    return float(label.replace(",", "").removesuffix(" s"))
+    return float(re.sub(r",|( [mµ]?s| min| h| %|/[shd])$", "", label))
 
 
 def scale_of(labels):
@@ -115,6 +115,8 @@ class Picture(Drawn):
         self.panels = [each for each in frames if each.find("{*}g[@class='mark']") is not None]
         self._behind = [each for each in frames if each not in self.panels]
         self.legend = [each.text for each in self.root.findall("{*}g[@class='legend']/{*}text")]
+        captions = self.root.findall("{*}svg/{*}svg[@x='100.00%']/{*}text/{*}tspan")
+        self.legend += dict.fromkeys(each.text for each in captions)
 
     def labels(self, side, panel=0):
         """Return the labels of an axis with their pixels; a panel may use those further down."""
@@ -131,8 +133,8 @@ class Picture(Drawn):
         return to_x(x + across * width), to_y(y + down * height)
 
     def faults(self):
-        bands = (shape for frame in self._behind for _, shape in self._paths_in(frame))
-        return [box(shape)[:2] for shape in bands]
+        shapes = (found for frame in self._behind for found in self._paths_in(frame))
+        return [box(shape)[:2] for paint, shape in shapes if paint["fill"] != "none"]
 
     def alerts(self):
         """Return the times at which alerts fire, and those at which they are resolved."""
@@ -156,8 +158,11 @@ class InReport(Drawn):
             body, self.data = view.body, view.data
         self.root = ET.fromstring(f"<div>{body}</div>")
         self.panels = self.root.findall(".//div[@class='zoom']/div/svg[@class='marks']")
-        entries = self.root.findall(".//div[@class='legend']/span")
-        self.legend = ["".join(each.itertext()) for each in entries]
+        entries = self.root.findall(".//div[@class='captions']//b")
+        entries += self.root.findall(".//div[@class='legend']/span")
+        self.legend = list(dict.fromkeys("".join(each.itertext()) for each in entries))
+        names = self.root.findall(".//div[@class='marked']//p")
+        self.ruler = ["".join(each.itertext()) for each in names]
 
     def labels(self, side, panel=0):
         """Return the labels of an axis with their shares, from the left or from the top."""
@@ -178,7 +183,7 @@ class InReport(Drawn):
 
     def _stripes(self, style):
         to_x = scale_of(self.labels("x"))
-        stripes = self.root.find(".//div[@class='zoom']").findall(f"div/i[@class='{style}']")
+        stripes = self.root.findall(f".//div[@class='zoom']/div/i[@class='{style}']")
         places = (map(share, re.findall(r"[\d.]+%", each.get("style"))) for each in stripes)
         return [(to_x(left), to_x(left + width)) for left, width in places]
 

@@ -89,7 +89,7 @@ def test_a_sample_keeps_a_rare_failure():
 @pytest.mark.parametrize("make", [depot_run, kinds.nested, kinds.agents, kinds.traces])
 def test_every_kind_of_id_opens_a_trace(make):
     run = make()
-    for figure in (run.plot(), lab.overview(run).plot()):
+    for figure in (run.plot(), lab.overview(run, window=1).plot()):
         found = [each for trace in figure.data if (each := points(trace))]
         assert found
         for own in found:

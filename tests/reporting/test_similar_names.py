@@ -61,7 +61,7 @@ def test_a_box_says_for_which_of_two_similar_services_it_waits():
 
 def test_the_plot_of_an_impact_names_each_stream_and_fault():
     texts = texts_of(lab.impact(run()).plot())
-    assert regions_after("check", texts) == regions_after("postg", texts) == {*REGIONS}
+    assert regions_after("check", texts) == regions_after("outage", texts) == {*REGIONS}
 
 
 def test_a_waterfall_names_each_service():

@@ -98,11 +98,11 @@ def test_lifetimes_leave_out_processes_of_the_warm_up():
 
 def test_picture_draws_level_and_queue_and_shades_the_warm_up():
     recording = recorded({"<b>": CLINIC["nurse"]}, warm_up=12)
-    marks = resources_of(recording).marks
+    chart = resources_of(recording)
     # A window is one unit of time: the slot is in use until 60, and a request waits until 30.
-    lines = {mark.name: mark.y[:120].tolist() for mark in marks if mark.name != "warm-up"}
-    assert lines == {"in use, or level": [1] * 60 + [0] * 60, "waiting": [1] * 30 + [0] * 90}
-    assert [(min(mark.x), max(mark.x)) for mark in marks if mark.name == "warm-up"] == [(0, 12)] * 2
+    lines = {mark.name: mark.y[:120].tolist() for mark in chart.marks}
+    assert lines == {"<b> busy": [1] * 60 + [0] * 60, "<b> queue": [1] * 30 + [0] * 90}
+    assert [(lane.what, lane.spans) for lane in chart.lanes] == [("warm-up", ((0, 12),))]
 
 
 @pytest.mark.parametrize("shown", [render, lambda each: each._repr_html_()], ids=["report", "cell"])

@@ -17,7 +17,7 @@ from foundation_lab.analytics.changes.redaction import for_pages
 from foundation_lab.analytics.changes.wording import panel_title, unit_of
 from foundation_lab.charts.drawing.canvas import empty_chart
 from foundation_lab.charts.drawing.chart import Axis
-from foundation_lab.charts.drawing.incidents import faults_of
+from foundation_lab.charts.drawing.incidents import lanes_of, lanes_of_runs, placed
 from foundation_lab.charts.drawing.timeline import Timeline
 from foundation_lab.charts.palette import BLACK, BLUE, GREY, RED
 from foundation_lab.charts.shapes.curves import Curve, Panel, Span
@@ -108,20 +108,12 @@ def _of_simulations(result: Changes, found: Overview) -> Chart:
     ]
     runs[-1].axis = replace(runs[-1].axis, from_zero=True)
     chart = lines(_TITLE, runs[-1], [panel for _, panel in panels], notes=notes, dated_by="start")
-    return _with_faults_of(runs[0], chart)
+    lanes = lanes_of_runs([("before", lanes_of(runs[0])), ("after", lanes_of(runs[-1]))])
+    return replace(chart, lanes=placed(lanes, runs[-1]))
 
 
 def _subject(move: Move) -> tuple[object, ...]:
     return move.row.setting, move.row.name, move.row.period, move.metric
-
-
-def _with_faults_of(before: Timeline, chart: Chart) -> Chart:
-    """Return a chart of the later run that also has the faults of the earlier one."""
-    earlier, _ = faults_of(before)
-    faults = [*chart.faults, *(fault for fault in earlier if fault not in chart.faults)]
-    notes = [] if earlier == list(chart.faults) else ["the runs have different faults"]
-    faults.sort(key=lambda fault: fault.start)
-    return replace(chart, faults=faults, notes=(*chart.notes, *notes))
 
 
 def _of_stream(panel: of_streams.Panel, *, has_regression: bool) -> Panel:

@@ -11,7 +11,7 @@ import polars as pl
 from foundation_lab.analytics.explore.plot_curves import curve_chart, window_chart
 from foundation_lab.analytics.explore.wording.phrases import column_label
 from foundation_lab.charts.drawing.canvas import empty_chart
-from foundation_lab.charts.palette import GREY, SERIES_COLOURS, ordered_colours, translucent
+from foundation_lab.charts.palette import GREY, colours_of, ordered_colours, translucent
 from foundation_lab.charts.shapes.bars import Bars, Histogram, Panel, bars, histograms
 from foundation_lab.charts.shapes.dots import Column, Dots, dots
 from foundation_lab.charts.shapes.scale import first
@@ -30,7 +30,6 @@ _MOST_SERIES: Final = 12
 _JOURNEYS: Final = ("typical", "slowest")
 """The columns of a breakdown that get a bar."""
 
-_STAGE_COLOURS: Final = [colour for colour in SERIES_COLOURS if colour != GREY]
 _OTHERS: Final = "other stages"
 """The label for the smallest stages, which are combined once the colours run out."""
 
@@ -141,7 +140,7 @@ def _breakdown(frame: pl.DataFrame, data: PlotData) -> Chart:
     share = pl.col("typical_share").fill_null(0) + pl.col("slowest_share")
     stages = rows.group_by("stage", maintain_order=True).agg(share=share.sum())
     largest = stages.sort("share", descending=True, maintain_order=True)["stage"]
-    colours = dict(zip(largest, _STAGE_COLOURS, strict=False))
+    colours = colours_of(largest)
     stage = pl.when(pl.col("stage").is_in(list(colours))).then("stage").otherwise(pl.lit(_OTHERS))
     rows = rows.group_by("panel", stage, "phase", maintain_order=True).agg(pl.col(*_JOURNEYS).sum())
     panels = []

@@ -29,10 +29,6 @@ if TYPE_CHECKING:
 _MOST_FINDINGS: Final = 4
 
 _COUNTS: Final = ("count", "error_rate", "throughput")
-_COLOURS: Final = {"error_rate": palette.RED, "mean": palette.GREY}
-_OF_PERCENTILES: Final = (
-    palette.PURPLE, palette.BLUE, palette.SKY, palette.GREEN, palette.ORANGE, palette.PINK,
-)  # fmt: skip
 _DASHES: Final[tuple[Dash, ...]] = ("solid", "dash", "dot", "dashdot")
 
 
@@ -47,7 +43,7 @@ def curve_chart(data: PlotData) -> Chart:
             for curve in own
             for span in curve.spans
         ]
-        drawn = [_drawn(curve) for curve in own]
+        drawn = [_drawn(curve, (data.colours or {}).get(curve.subject, "")) for curve in own]
         panels.append(shapes.Panel(plain(heading), own[0].unit, drawn, spans=spans))
     return _chart(data, panels, _MOST_FINDINGS)
 
@@ -71,7 +67,7 @@ def window_chart(data: PlotData, names: Sequence[str]) -> Chart:
         quantity = column_label(curve.metric) if curve.metric in _COUNTS else data.quantity
         by_heading.setdefault(f"{curve.panel} {quantity}".rstrip(), []).append(curve)
     panels = [
-        shapes.Panel(heading, own[0].unit, _styled(own, are_several=are_several))
+        shapes.Panel(heading, own[0].unit, _styled(own, data))
         for heading, own in by_heading.items()
     ]
     return _chart(data, panels, MOST_PANELS + _MOST_FINDINGS)
@@ -93,10 +89,9 @@ def _chart(data: PlotData, panels: Sequence[shapes.Panel], most_panels: int) -> 
     )
 
 
-def _drawn(curve: Curve) -> shapes.Curve:
-    return shapes.Curve(
-        curve.variant, curve.times, curve.values, interval=curve.band, fitted=curve.fitted
-    )
+def _drawn(curve: Curve, colour: str = "") -> shapes.Curve:
+    drawn = shapes.Curve(curve.variant, curve.times, curve.values, colour=colour)
+    return replace(drawn, interval=curve.band, fitted=curve.fitted)
 
 
 def _usual(curves: Sequence[Curve], streams: list[str], *, are_several: bool) -> list[Curve]:
@@ -109,17 +104,19 @@ def _usual(curves: Sequence[Curve], streams: list[str], *, are_several: bool) ->
     return sorted(usual, key=lambda curve: streams.index(curve.panel))
 
 
-def _styled(curves: Sequence[Curve], *, are_several: bool) -> list[shapes.Curve]:
-    """Return the curves of a panel. Colours tell runs apart, or else metrics."""
+def _styled(curves: Sequence[Curve], data: PlotData) -> list[shapes.Curve]:
+    """Return the curves of a panel. Dashes tell metrics apart, and colours runs or streams."""
     metrics = list(dict.fromkeys(each.metric for each in reversed(curves)))  # the tail comes first
+    metrics.sort(key=lambda metric: metric == "mean")
     styled = []
     for curve in curves:
-        rank, label = metrics.index(curve.metric), column_label(curve.metric)
-        if are_several:
-            name, dash = f"{label}, {curve.variant}", _DASHES[rank % len(_DASHES)]
-            styled.append(replace(_drawn(curve), name=name, group=curve.variant, dash=dash))
-        else:
-            colour = _COLOURS.get(curve.metric, _OF_PERCENTILES[rank % len(_OF_PERCENTILES)])
-            dash = "dash" if curve.metric == "mean" and rank else "solid"
-            styled.append(replace(_drawn(curve), name=label, colour=colour, dash=dash))
+        label, dash = (
+            column_label(curve.metric),
+            _DASHES[metrics.index(curve.metric) % len(_DASHES)],
+        )
+        drawn = replace(_drawn(curve), name=f"{label}, {curve.variant}", group=curve.variant)
+        if len(data.variants) == 1:
+            colour = (data.colours or {}).get(curve.panel, palette.BLUE)
+            drawn = replace(_drawn(curve, colour), name=label)
+        styled.append(replace(drawn, dash=dash))
     return styled

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, NamedTuple
 
@@ -31,6 +31,7 @@ class Curve(NamedTuple):
         spans: The intervals to shade, such as anomalies.
         metric: The column of the result, if a subject has several curves. `panel` is then the
             subject's name.
+        subject: The stream or series that it is about, whose colour it has.
     """
 
     panel: str
@@ -42,6 +43,7 @@ class Curve(NamedTuple):
     fitted: Numbers | None = None
     spans: Sequence[tuple[float, float]] = ()
     metric: str = ""
+    subject: str = ""
 
 
 class PlotData(NamedTuple):
@@ -55,6 +57,7 @@ class PlotData(NamedTuple):
     units: Sequence[str]
     quantity: str
     columns: Sequence[tuple[str, str]] = ()
+    colours: Mapping[str, str] | None = None
 
     @property
     def title(self) -> str:

@@ -243,6 +243,7 @@ class Survey(Generic[Summary]):
             units=[row.unit for row in rows],
             quantity=_shared_quantity(rows),
             columns=[(name, shared if own == ROW_UNIT else own) for name, own in columns.items()],
+            colours=None if self.names is None else self.names.of_streams,
         )
 
     def _cautions_of_variants(self) -> Iterator[str]:

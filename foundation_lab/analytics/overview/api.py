@@ -16,13 +16,14 @@ from foundation_lab.analytics.named_series.table import holds_series
 from foundation_lab.analytics.objectives.display import card_of as objectives_card
 from foundation_lab.analytics.overview.card import card_of
 from foundation_lab.analytics.overview.components import without_idle_balancers
-from foundation_lab.analytics.overview.faults import lanes_of
+from foundation_lab.analytics.overview.kinds import RESOURCE, STREAM
 from foundation_lab.analytics.overview.observing import observe_run, run_of
 from foundation_lab.analytics.overview.result import Overview
 from foundation_lab.analytics.overview.runs import Purpose, Runs
-from foundation_lab.analytics.run_names import context_of
+from foundation_lab.analytics.run_names import context_of, names_in
 from foundation_lab.analytics.runs import RUN, Sweep
 from foundation_lab.analytics.streams.end_to_end import explored_streams
+from foundation_lab.charts.drawing.incidents import lanes_of_runs
 from foundation_lab.charts.drawing.scales import round_step
 from foundation_lab.recording.events import Events
 from foundation_lab.recording.inputs import opens_paths
@@ -33,6 +34,7 @@ if TYPE_CHECKING:
     from foundation_lab.analytics.explore.query import Data, Names
     from foundation_lab.analytics.explore.source import Source
     from foundation_lab.analytics.explore.windows import Length
+    from foundation_lab.charts.names import Names as RunNames
     from foundation_lab.documents.blocks import Context
     from foundation_lab.units.clock import Moment
 
@@ -154,10 +156,11 @@ def overview_of(data: Any, query: Query, purpose: Purpose = Purpose.NOTEBOOK) ->
             run_of(label, seen.run.scope, [seen], origin, windows, is_sweep=False)
             for label, seen in zip(_labels(data, survey), each, strict=True)
         ]
-    lanes = lanes_of([(run.label, run.lanes) for run in every])
+    lanes = lanes_of_runs([(run.label, run.lanes) for run in every])
     for_report = purpose is Purpose.REPORT
     runs = Runs(without_idle_balancers(every), lanes, origin, windows, is_sweep, for_report)
     runs = runs._replace(is_excerpt=(query.start, query.end) != (None, None))
+    runs = runs._replace(names=_names(data, runs))
     objectives = None
     if is_sweep and data._objectives is not None and data._objectives.targets:
         objectives = objectives_card(data._objectives)
@@ -176,6 +179,15 @@ def _context(run: Events, runs: Runs, purpose: Purpose) -> Context:
     if not runs.is_excerpt:
         return context
     return replace(context, facts=[*context.facts, f"showing {scope.write.span(*scope.period)}"])
+
+
+def _names(data: Any, runs: Runs) -> RunNames | None:
+    """Return the colours that all results of some recordings have, if these know all streams."""
+    recordings = [*data.values()] if isinstance(data, Mapping) else [data]
+    if not all(isinstance(each, Events) for each in recordings):
+        return None
+    names = names_in(*recordings, with_resources=bool(runs.by_name(RESOURCE)))
+    return names if names.streams.issuperset(runs.by_name(STREAM)) else None
 
 
 def _has_work(run: object) -> bool:

@@ -13,9 +13,9 @@ from foundation_lab.units.values import OpenFigure, is_number
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Sequence
 
-    from foundation_lab.analytics.overview.faults import Lane
     from foundation_lab.analytics.overview.runs import Run, Runs
     from foundation_lab.analytics.overview.tracks import Track
+    from foundation_lab.charts.drawing.chart import Lane
 
 _Fact = TypeVar("_Fact")
 

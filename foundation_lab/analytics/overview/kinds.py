@@ -1,4 +1,4 @@
-"""What an overview shows of each kind of track: the columns of its table, and its panels."""
+"""What an overview shows of each kind of track: the columns of its table, and its charts."""
 
 from __future__ import annotations
 
@@ -20,16 +20,23 @@ RATE_LIMITER: Final = "rate_limiter"
 
 
 class Plot(NamedTuple):
-    """A panel. Its axis reaches at least `floor`, which keeps an idle row flat.
+    """A metric over time: a chart of the streams, or a strip of a component.
 
     Attributes:
-        lines: The name of each line, by its metric. All but the first are dotted.
+        title: The heading of a chart, or the short word beside a strip.
+        floor: The axis reaches at least this value, which keeps an idle row flat.
+        height: In pixels.
+        is_waiting: Whether it is hatched.
+        is_harm: Whether it is red.
     """
 
     title: str
     unit: str
-    lines: Mapping[str, str]
+    metric: str
     floor: float = 0
+    height: int = 18
+    is_waiting: bool = False
+    is_harm: bool = False
 
 
 class Kind(NamedTuple):
@@ -38,7 +45,8 @@ class Kind(NamedTuple):
     Attributes:
         title: That of its table.
         columns: The heading and the unit of each total.
-        plots: Its row of panels.
+        plots: Its metrics over time.
+        summary: The words around each total that stands beside its first strip.
         levels: The columns that show the range of a `Level`.
         notes: Clauses below its table.
     """
@@ -46,15 +54,12 @@ class Kind(NamedTuple):
     title: str
     columns: Mapping[str, tuple[str, str]]
     plots: Sequence[Plot]
+    summary: Mapping[str, str]
     levels: Sequence[str] = ()
     notes: Sequence[str] = ()
 
 
-def _plot(title: str, unit: str, metric: str, floor: float = 0) -> Plot:
-    return Plot(title, unit, {metric: title}, floor)
-
-
-_CAPACITY: Final = _plot("capacity", NUMBER, "mean_capacity", floor=1)
+_CAPACITY: Final = Plot("capacity", NUMBER, "mean_capacity", floor=1)
 
 KINDS: Final = {
     STREAM: Kind(
@@ -67,11 +72,13 @@ KINDS: Final = {
             },
         },
         [
-            _plot("load", PER_SECOND, "arrivals"),
-            _plot("error rate", SHARE, "error_rate", floor=0.02),
-            Plot("p99 and p50", SECONDS, {"p99": "p99", "p50": "p50"}),
-            _plot("mean in flight", NUMBER, "in_flight", floor=1),
+            Plot("error rate", SHARE, "error_rate", floor=0.02, height=88),
+            Plot("p99", SECONDS, "p99", height=200),
+            Plot("p50", SECONDS, "p50", height=112),
+            Plot("load", PER_SECOND, "arrivals", height=72),
+            Plot("mean in flight", NUMBER, "in_flight", floor=1, height=72),
         ],
+        {},
     ),
     REPLICA_SET: Kind(
         "Replica sets",
@@ -81,11 +88,11 @@ KINDS: Final = {
             "capacity": ("capacity", NUMBER),
         },
         [
-            Plot(
-                "ready and desired", NUMBER, {"mean_ready": "ready", "mean_desired": "desired"}, 1
-            ),
+            Plot("ready", NUMBER, "mean_ready", floor=1),
+            Plot("desired", NUMBER, "mean_desired", floor=1),
             _CAPACITY,
         ],
+        {"ready": "{} ready", "desired": "{} desired", "capacity": "capacity {}"},
         levels=["ready", "desired", "capacity"],
         notes=["capacity is the sum over the replicas"],
     ),
@@ -99,16 +106,24 @@ KINDS: Final = {
             "mean_item_wait": ("time in store", SECONDS),
             "capacity": ("capacity", NUMBER),
             "requests": ("requests", COUNT),
-            "withdrawn": ("left the queue", COUNT),
+            "withdrawn": ("gave up waiting", COUNT),
             "preempted": ("preempted", COUNT),
             "rejected": ("rejected", COUNT),
         },
         [
-            _plot("utilisation", SHARE, "utilisation", floor=1),
-            _plot("mean wait", SECONDS, "mean_wait"),
-            _plot("mean queue", NUMBER, "mean_queue", floor=1),
+            Plot("busy", SHARE, "utilisation", floor=1),
+            Plot("level", NUMBER, "mean_level", floor=1),
+            Plot("queue", NUMBER, "mean_queue", floor=1, is_waiting=True),
+            Plot("wait", SECONDS, "mean_wait", is_waiting=True),
+            Plot("in store", SECONDS, "mean_item_wait", is_waiting=True),
             _CAPACITY,
         ],
+        {
+            "utilisation": "{} busy",
+            "rejected": "{} rejected",
+            "withdrawn": "{} gave up waiting",
+            "preempted": "{} preempted",
+        },
         levels=["capacity"],
         notes=[
             "requests include retries and redeliveries",
@@ -123,7 +138,8 @@ KINDS: Final = {
             "hits": ("hits", COUNT),
             "lookups": ("lookups", COUNT),
         },
-        [_plot("hit ratio", SHARE, "hit_ratio", floor=1), _plot("lookups", PER_SECOND, "lookups")],
+        [Plot("hits", SHARE, "hit_ratio", floor=1), Plot("lookups", PER_SECOND, "lookups")],
+        {"hit_ratio": "hit ratio {}"},
     ),
     BREAKER: Kind(
         "Circuit breakers",
@@ -134,20 +150,24 @@ KINDS: Final = {
             "open_periods": ("open", TIME),
         },
         [
-            Plot("open and half-open", SHARE, {"open": "open", "half_open": "half-open"}, 1),
-            _plot("rejected", PER_SECOND, "rejected"),
+            Plot("open", SHARE, "open", floor=1, is_harm=True),
+            Plot("half-open", SHARE, "half_open", floor=1),
+            Plot("rejected", PER_SECOND, "rejected", is_harm=True),
         ],
+        {"time_open": "open {}", "times_open": "opened {}×", "rejected": "{} rejected"},
     ),
     BALANCER: Kind(
         "Load balancers",
         {"ejected": ("ejected hosts", NUMBER)},
-        [_plot("ejected hosts", NUMBER, "mean_ejected", floor=1)],
+        [Plot("ejected", NUMBER, "mean_ejected", floor=1, is_harm=True)],
+        {"ejected": "{} hosts ejected"},
         levels=["ejected"],
     ),
     RATE_LIMITER: Kind(
         "Client rate limiters",
         {"rate_limit": ("rate limit", PER_SECOND)},
-        [_plot("rate limit", PER_SECOND, "mean_rate_limit")],
+        [Plot("limit", PER_SECOND, "mean_rate_limit")],
+        {"rate_limit": "limit {}"},
         levels=["rate_limit"],
         notes=["there is no limit until a call is throttled"],
     ),

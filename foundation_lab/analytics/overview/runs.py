@@ -15,9 +15,10 @@ if TYPE_CHECKING:
     from foundation_lab.analytics.explore.subjects import Label
     from foundation_lab.analytics.explore.windows import Windows
     from foundation_lab.analytics.objectives.verdicts import Verdict
-    from foundation_lab.analytics.overview.faults import Lane
     from foundation_lab.analytics.overview.tracks import Track
     from foundation_lab.analytics.stats.floats import Numbers
+    from foundation_lab.charts.drawing.chart import Lane
+    from foundation_lab.charts.names import Names
     from foundation_lab.units.values import Formatter
 
 
@@ -69,6 +70,7 @@ class Runs(NamedTuple):
     is_sweep: bool = False
     for_report: bool = False
     is_excerpt: bool = False
+    names: Names | None = None
 
     @property
     def are_several(self) -> bool:

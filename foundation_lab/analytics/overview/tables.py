@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING, Any, Final
 
 from foundation_lab.analytics.objectives.verdicts import label_of
 from foundation_lab.analytics.overview.facts import peak_of
-from foundation_lab.analytics.overview.faults import period_text
 from foundation_lab.analytics.overview.kinds import KINDS, RESOURCE, STREAM, noun_of
+from foundation_lab.charts.drawing.incidents import period_text
 from foundation_lab.documents.blocks import Section
 from foundation_lab.documents.cells import Cell, Changed, Phrase, Remarked, Strong, Worded
 from foundation_lab.documents.table import Column, Table
@@ -29,10 +29,10 @@ from foundation_lab.units.values import (
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
-    from foundation_lab.analytics.overview.faults import Span
     from foundation_lab.analytics.overview.limits import Limit
     from foundation_lab.analytics.overview.runs import Run, Runs
     from foundation_lab.analytics.overview.tracks import Track
+    from foundation_lab.charts.drawing.incidents import Span
     from foundation_lab.units.values import Formatter
 
 DETAILS: Final = "Peaks, failures and resources"

@@ -10,6 +10,7 @@ import polars as pl
 
 from foundation_lab.charts.drawing.texts import as_title, shortened
 from foundation_lab.charts.drawing.timeline import Timeline
+from foundation_lab.charts.names import Names
 from foundation_lab.charts.palette import BLUE, RED
 from foundation_lab.charts.shapes.curves import Curve, Panel
 from foundation_lab.charts.shapes.lines import MOST_PANELS, lines
@@ -87,7 +88,7 @@ def values(rows: pl.DataFrame, about: About) -> Chart:
         Panel(
             name,
             unit,
-            _observations(own, about),
+            _observations(own, about, _colour_of(name, about)),
             quantity=shortened(about.column),
             like=largest or 0,  # type: ignore[arg-type]
             from_zero=unit == SECONDS,
@@ -114,7 +115,9 @@ def values(rows: pl.DataFrame, about: About) -> Chart:
 def time_of_frame(times: pl.Series, about: About) -> Timeline:
     """Return the axis for a column of times. If they are those of a run, it shows its faults."""
     clock = clock_in(about.shown_unit, about.start, 0)
-    return Timeline.around(times, clock, about.backdrop, in_model_time=about.in_model_time)
+    time = Timeline.around(times, clock, about.backdrop, in_model_time=about.in_model_time)
+    time.names = about.parts.get("names", time.names)
+    return time
 
 
 def unit_of_column(about: About, column: str) -> str:
@@ -157,7 +160,14 @@ def has_fixed_interval(times: Numbers) -> bool:
     return bool(usual > 0 and is_usual.mean() >= _EQUAL_STEPS)
 
 
-def _observations(rows: pl.DataFrame, about: About) -> list[Curve]:
+def _colour_of(group: str, about: About) -> str:
+    """Return the colour of a panel's stream in its run. Its heading may add a noun to the name."""
+    names: Names = about.parts.get("names", Names())
+    stream = about.parts.get("streams", {}).get(group, group)
+    return names.colour(stream) if names.has_key(stream) else BLUE
+
+
+def _observations(rows: pl.DataFrame, about: About, colour: str) -> list[Curve]:
     """Return samples as a line, and single events, such as requests, as a cloud of dots."""
     rows = rows.sort(about.time, maintain_order=True)
     has_failed, run = _have_failed(rows), about.parts.get("run")
@@ -166,10 +176,10 @@ def _observations(rows: pl.DataFrame, about: About) -> list[Curve]:
         return Curve(name, own[about.time], y, kind="points", colour=colour, work=own, run=run)
 
     if len(rows) <= _MOST_JOINED or has_fixed_interval(floats(rows[about.time])):
-        usual = replace(sampled("", rows, about.time, about.column), colour=BLUE, run=run)
+        usual = replace(sampled("", rows, about.time, about.column), colour=colour, run=run)
     else:
         others = rows.filter(~has_failed)
-        usual = cloud("", others, floats(others[about.column]), BLUE)
+        usual = cloud("", others, floats(others[about.column]), colour)
     failures = rows.filter(has_failed)
     # A log may give no duration for a failure.
     return [usual, cloud("failed", failures, np.nan_to_num(floats(failures[about.column])), RED)]

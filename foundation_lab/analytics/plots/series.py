@@ -11,8 +11,8 @@ import polars as pl
 from foundation_lab.analytics.plots.columns import groups_of, sampled, time_of_frame, unit_of_column
 from foundation_lab.analytics.runs import RUN, AcrossSeeds
 from foundation_lab.charts.drawing.canvas import empty_chart
-from foundation_lab.charts.palette import SERIES_COLOURS
 from foundation_lab.charts.shapes import heat_map as shape
+from foundation_lab.charts.shapes.curve_marks import MOST_LINES
 from foundation_lab.charts.shapes.curves import Curve, Panel, Span
 from foundation_lab.charts.shapes.lines import BANDS, lines
 from foundation_lab.charts.shapes.scale import floats
@@ -38,8 +38,8 @@ def time_series(rows: pl.DataFrame, about: About) -> Chart:
         shown = rows
     elif zeros := rows["series"].n_unique() - shown["series"].n_unique():
         notes.append(f"not drawn: {zeros:,} all-zero series")
-    if (count := shown[line].n_unique()) > len(SERIES_COLOURS):
-        notes.append(f"{len(SERIES_COLOURS)} of {count:,} {line}s")
+    if (count := shown[line].n_unique()) > MOST_LINES:
+        notes.append(f"{MOST_LINES} of {count:,} {line}s")
         shown = shown.filter(pl.col(line).is_in(_largest_lines(shown, heading, line)))
     panels = []
     for name, own in groups_of(shown, [heading]):
@@ -105,7 +105,7 @@ def _with_model_time(rows: pl.DataFrame, about: About) -> About:
 
 
 def _largest_lines(rows: pl.DataFrame, heading: str, line: str) -> list[str]:
-    """Return the names that get a colour: streams, and then the highest lines."""
+    """Return the names that get a line: streams, and then the highest lines."""
     size = pl.col("value").abs()
     sizes = (
         rows.with_columns(height=size / size.max().over(heading))
@@ -113,7 +113,7 @@ def _largest_lines(rows: pl.DataFrame, heading: str, line: str) -> list[str]:
         .agg(pl.col("height").fill_nan(0).max(), is_stream=(pl.col("role") == "stream").any())
         .sort("is_stream", "height", descending=True, maintain_order=True)
     )
-    return sizes[line].head(len(SERIES_COLOURS)).to_list()
+    return sizes[line].head(MOST_LINES).to_list()
 
 
 def _windows(name: str, rows: pl.DataFrame, about: About) -> Curve:

@@ -116,6 +116,7 @@ def _durations(run: Events, streams: Sequence[Stream]) -> tuple[pl.DataFrame, Ab
         is_seconds=not in_model_time,
         in_model_time=in_model_time,
         groups=("stream",),
+        parts={"streams": dict(zip(numbered(names), (each.name for each in streams), strict=True))},
         start=run.facts.start,
         backdrop=backdrop_of(run),
         cautions=tuple(note_on_overdue(run)),

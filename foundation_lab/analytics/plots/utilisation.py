@@ -11,6 +11,7 @@ import polars as pl
 
 from foundation_lab.analytics.frames import require_recording
 from foundation_lab.analytics.plots.windows import Windows
+from foundation_lab.analytics.run_names import names_in
 from foundation_lab.analytics.usage.history import Array
 from foundation_lab.analytics.usage.reading import Usage
 from foundation_lab.charts.drawing.canvas import empty_chart
@@ -95,6 +96,7 @@ def _chart(
         name=pl.Series(np.repeat(names, len(edges) - 1)),
         time=np.tile((edges[:-1] + edges[1:]) / 2, len(names)),
     )
+    timeline.names = names_in(recording)
     return _lines(rows, names, timeline, metrics, notes)
 
 

@@ -12,11 +12,12 @@ from foundation_lab.charts.drawing.chart import (
     USUAL_MARGINS,
     Arrangement,
     Axis,
+    Caption,
     Chart,
     Margins,
     Panel,
 )
-from foundation_lab.charts.drawing.incidents import alerts_of, faults_of
+from foundation_lab.charts.drawing.incidents import alerts_of, lanes_of, placed
 from foundation_lab.charts.drawing.labels import row_labels
 from foundation_lab.charts.drawing.marks import (
     Guide,
@@ -101,6 +102,10 @@ class Canvas:
         old = self._panels[panel]
         self._panels[panel] = replace(old, x=x or old.x, y=y or old.y)
 
+    def label(self, panel: int, captions: Sequence[Caption]) -> None:
+        """Name the lines of a panel at their ends."""
+        self._panels[panel] = replace(self._panels[panel], captions=captions)
+
     def add(self, mark: Mark) -> None:
         """Add a mark. Marks with the same name share one entry in the legend."""
         if isinstance(mark, Line) and len(mark.x) == 1 and mark.marker is None:
@@ -138,10 +143,9 @@ class Canvas:
         )
         if self._time is None or not incidents:
             return chart
-        faults, fault_notes = faults_of(self._time)
-        alerts, alert_notes = alerts_of(self._time)
-        notes = (*chart.notes, *fault_notes, *alert_notes)
-        return replace(chart, faults=faults, alerts=alerts, notes=notes)
+        alerts, notes = alerts_of(self._time)
+        lanes = placed(lanes_of(self._time), self._time)
+        return replace(chart, lanes=lanes, alerts=alerts, notes=(*chart.notes, *notes))
 
     def _notes_on_log_axes(self) -> list[str]:
         """Return a note if points have no place on a logarithmic axis."""

@@ -1,4 +1,4 @@
-"""A chart as data: panels with axes, the marks in them, and the faults and alerts of its time.
+"""A chart as data: panels with axes, the marks in them, and what happened during its time.
 
 A chart says what is shown, and a back end decides how. Reports use the SVG back end alone, because
 plotly takes longer to load than all other steps of a short run.
@@ -7,11 +7,12 @@ plotly takes longer to load than all other steps of a short run.
 from __future__ import annotations
 
 from dataclasses import KW_ONLY, dataclass, replace
-from typing import TYPE_CHECKING, Final, Literal, NamedTuple, TypeAlias
+from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, TypeAlias
 
 from foundation_lab.charts.drawing.texts import LONGEST_TOOLTIP, shortened
-from foundation_lab.charts.palette import GRID
-from foundation_lab.prose import plain, statement_of, statements_of
+from foundation_lab.charts.palette import BLACK, GRID
+from foundation_lab.prose import code, plain, statement_of, statements_of
+from foundation_lab.units.formatting import first_few
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -22,6 +23,19 @@ if TYPE_CHECKING:
 ScaleName: TypeAlias = Literal["linear", "log", "date", "category"]
 Arrangement: TypeAlias = Literal["stack", "group", "overlay"]
 """Bars at the same place stand on each other, side by side, or in front of each other."""
+
+Form: TypeAlias = Literal["plain", "chart", "strip", "substrip", "text", "section"]
+"""The kind of a panel. All but ``plain`` are rows of a timeline: a ``chart`` with a heading, a low
+``strip`` and the ``substrip`` below it with a word beside them, or just a line of ``text`` or the
+heading of a ``section``."""
+
+_SUFFIXES: Final = {
+    **{symbol: f" {symbol}" for symbol in ("µs", "ms", "s", "min", "h", "d", "%")},
+    "per second": "/s",
+    "per hour": "/h",
+    "per day": "/d",
+}
+_MOST_RUNS: Final = 3
 
 
 class RunTime(NamedTuple):
@@ -46,7 +60,8 @@ class Axis:
         ticks: The values that are labelled; by default round ones.
         tick_labels: The labels of `ticks`; by default the values.
         step: The distance between automatic ticks.
-        most_ticks: The most ticks of a small panel, whose labels are small too.
+        unit: That of its values, such as ``ms``. A title names it too, but no axis has only that.
+        has_values: Whether `tick_labels` are values with their units, and not names.
         grid: The colour of the grid lines, if there are any.
         is_visible: Whether the axis has a grid and labels.
         is_labelled: Whether its ticks have labels.
@@ -66,7 +81,8 @@ class Axis:
     ticks: Sequence[Value] = ()
     tick_labels: Sequence[str] = ()
     step: float | None = None
-    most_ticks: int | None = None
+    unit: str = ""
+    has_values: bool = False
     grid: str | None = GRID
     is_visible: bool = True
     is_labelled: bool = True
@@ -76,8 +92,13 @@ class Axis:
 
     @property
     def has_names(self) -> bool:
-        """Whether it labels rows or columns. The labels of a small panel are values with units."""
-        return self.scale == "category" or (bool(self.tick_labels) and self.most_ticks is None)
+        """Whether it labels rows or columns."""
+        return self.scale == "category" or (bool(self.tick_labels) and not self.has_values)
+
+    @property
+    def suffix(self) -> str:
+        """The unit as it follows a number, or nothing if it is too long for a tick."""
+        return _SUFFIXES.get(self.unit, "")
 
     @property
     def full_title(self) -> str:
@@ -86,13 +107,40 @@ class Axis:
         return f"{self.title}, work dated by its {self.dated_by}" if is_dated else self.title
 
 
+class Caption(NamedTuple):
+    """A label to the right of a panel, such as "■ **web** peak 1.2 s". It replaces a legend.
+
+    Attributes:
+        name: Its bold part.
+        note: The words after that.
+        colour: That of its key, if it has one.
+        at: The value at which its line ends. Without one, it follows the caption above it.
+        is_dashed: Whether its line is.
+        lead: The words before the name.
+    """
+
+    name: str
+    note: str = ""
+    colour: str = ""
+    at: float | None = None
+    is_dashed: bool = False
+    lead: str = ""
+
+    @property
+    def text(self) -> str:
+        """All its words."""
+        return " ".join(filter(None, [self.lead, self.name, self.note]))
+
+
 @dataclass(frozen=True)
 class Panel:
     """A pair of axes. On a page, panels with the same `upward` form a row, which can wrap.
 
     Attributes:
         heading: The text above the panel.
-        row: The name of the panels that stand side by side, written once above their headings.
+        remark: Follows the heading in a lighter type, such as ``log scale``.
+        form: Its kind.
+        captions: The labels to its right.
         across: Its left and right edge, as shares of the area of all panels.
         upward: Likewise, its lower and upper edge.
         follows: The panel whose horizontal range this panel shares.
@@ -103,11 +151,56 @@ class Panel:
     y: Axis
     heading: str = ""
     _: KW_ONLY
-    row: str = ""
+    remark: str = ""
+    form: Form = "plain"
+    captions: Sequence[Caption] = ()
     across: tuple[float, float] = (0, 1)
     upward: tuple[float, float] = (0, 1)
     follows: int | None = None
     is_overlay: bool = False
+
+    @property
+    def is_strip(self) -> bool:
+        """Whether its heading stands beside it."""
+        return self.form in {"strip", "substrip"}
+
+    @property
+    def is_text(self) -> bool:
+        """Whether it has only a heading."""
+        return self.form in {"text", "section"}
+
+
+class Lane(NamedTuple):
+    """Something that happened, named once on the ruler and marked through all panels.
+
+    Attributes:
+        what: Such as "`db` outage". Without it, there are only the marks.
+        times: When it happened, in words.
+        spans: A period is a grey band, and a moment is a line. They are in seconds, until
+            `incidents.placed` makes them positions on the axis of a chart.
+        runs: The runs that have it, unless all do.
+        colour: That of its bar on the ruler. Red is a violation.
+    """
+
+    what: str
+    times: str
+    spans: tuple[tuple[Any, Any], ...]
+    runs: tuple[str, ...] = ()
+    colour: str = BLACK
+
+    @property
+    def name(self) -> str:
+        """All its words, for a sentence: "`db` outage (20–35 s) in `after`"."""
+        return f"{self.what} ({self.times}){self._in_runs}"
+
+    @property
+    def note(self) -> str:
+        """The words that follow `what` on the ruler."""
+        return plain(self.times + self._in_runs)
+
+    @property
+    def _in_runs(self) -> str:
+        return f" in {first_few(map(code, self.runs), _MOST_RUNS)}" if self.runs else ""
 
 
 class Fault(NamedTuple):
@@ -153,7 +246,7 @@ class Chart:
         panels: The panels, from top to bottom.
         marks: The data, in the order of drawing.
         guides: Boxes, lines, texts and arrows.
-        faults: Shown as bands behind all panels.
+        lanes: Faults, the warm-up and other events of a run.
         alerts: Shown where they fire and where they are resolved.
         bars: How bars at the same place are arranged.
         has_joint_tooltip: Whether one tooltip lists all marks at a horizontal position.
@@ -170,7 +263,7 @@ class Chart:
     panels: Sequence[Panel]
     marks: Sequence[Mark] = ()
     guides: Sequence[Guide] = ()
-    faults: Sequence[Fault] = ()
+    lanes: Sequence[Lane] = ()
     alerts: Sequence[Alert] = ()
     bars: Arrangement = "stack"
     has_joint_tooltip: bool = False

@@ -2,19 +2,19 @@
 
 from __future__ import annotations
 
-import math
 import re
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
 from foundation_lab.charts.drawing.marks import Label, Position, Share
 from foundation_lab.charts.drawing.texts import (
+    BETWEEN_WORDS,
     LONGEST_TOOLTIP,
     shortened,
     text_height,
     text_width,
 )
-from foundation_lab.charts.palette import BLACK, SOFT
+from foundation_lab.charts.palette import BLACK
 from foundation_lab.prose import plain, sentence, statements_of
 
 if TYPE_CHECKING:
@@ -27,7 +27,6 @@ _TITLE_SIZES: Final = range(18, 13, -1)
 """From the size of a page's headings down to that of its text."""
 SUBTITLE_SIZE: Final = 12
 _HEADING_SIZE: Final = 14
-SMALL_HEADING_SIZE: Final = 12
 
 _WIDTH: Final = 820
 """The pixels of a line by `text_width`. Real text is a tenth narrower, and with its indentation
@@ -35,9 +34,6 @@ fits a cell of JupyterLab beside the file browser, in a window of 1,200 pixels."
 
 _SLACK: Final = 1.2
 """Lines of about equal length may be longer than their mean by this factor, which is a word."""
-
-_BETWEEN_WORDS: Final = re.compile(r" (?!(?:[mµ]?s|min|h|%)(?!\w))")
-"""Matches a space that does not stand before a unit."""
 
 _AFTER_CLAUSE: Final = re.compile(r"(?<=[.;:,]) ")
 
@@ -83,50 +79,13 @@ def cautions_of(chart: Chart) -> list[str]:
 
 
 def headings_of(chart: Chart) -> list[Label]:
-    """Return the heading of each panel, and above those, the name of each row of panels."""
+    """Return the heading of each panel."""
     labels = []
-    for panel in chart.panels:
+    for panel in (each for each in chart.panels if each.heading):
         corner = Position(Share(panel.across[0]), Share(panel.upward[1]))
         label = Label(panel.heading, corner, BLACK, size=_HEADING_SIZE, panel=None)
-        label = replace(label, side="left", edge="bottom")
-        if panel.heading:
-            is_small = panel.x.most_ticks is not None
-            labels.append(
-                replace(label, colour=SOFT, size=SMALL_HEADING_SIZE) if is_small else label
-            )
-        if panel.row and panel.across[0] == 0:
-            above = text_height(panel.heading, SMALL_HEADING_SIZE) + 3 if panel.heading else 1
-            at = corner._replace(right=6 - chart.margins.left, up=round(above))
-            labels.append(replace(label, text=panel.row, at=at))
+        labels.append(replace(label, side="left", edge="bottom"))
     return labels
-
-
-def with_headings_found(chart: Chart) -> Chart:
-    """Undo `headings_of`, for a chart that was read from a figure.
-
-    A label that stands on the upper edge of a panel becomes its heading, as the titles of plotly's
-    subplots do. One that starts to the left of the panel names the row.
-    """
-    panels, guides = list(chart.panels), []
-    for guide in chart.guides:
-        if not isinstance(guide, Label) or (number := _panel_below(guide, chart)) is None:
-            guides.append(guide)
-        elif guide.at.right < 0:
-            panels[number] = replace(panels[number], row=guide.text)
-        else:
-            heading = "\n".join(filter(None, [panels[number].heading, guide.text]))
-            panels[number] = replace(panels[number], heading=heading)
-    return replace(chart, panels=panels, guides=guides)
-
-
-def _panel_below(label: Label, chart: Chart) -> int | None:
-    x, y = label.at.x, label.at.y
-    if label.panel is None and isinstance(x, Share) and isinstance(y, Share):
-        for number, panel in enumerate(chart.panels):
-            left, right = panel.across
-            if math.isclose(y.value, panel.upward[1]) and left <= x.value < right:
-                return number
-    return None
 
 
 def _first_line(finding: str) -> tuple[str, str]:
@@ -156,7 +115,7 @@ def _wrapped(texts: Iterable[str], size: float) -> str:
 
 def _lines(text: str, size: float) -> list[str]:
     """Return the fewest lines for a text; the last one is not left with a single word."""
-    words = _BETWEEN_WORDS.split(shortened(text, LONGEST_TOOLTIP))
+    words = BETWEEN_WORDS.split(shortened(text, LONGEST_TOOLTIP))
     full = _filled(words, size, _WIDTH)
     even = _filled(words, size, min(_WIDTH, _SLACK * text_width(text, size) / len(full)))
     return [piece for line in min(even, full, key=len) for piece in _pieces(line, size)]

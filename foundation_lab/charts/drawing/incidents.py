@@ -1,78 +1,205 @@
-"""The faults and alerts of a chart: which ones it holds, and the shapes that stand for them."""
+"""What happened during the time of a chart: faults, the warm-up, violations and alerts."""
 
 from __future__ import annotations
 
+import math
 from dataclasses import replace
-from itertools import pairwise
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import TYPE_CHECKING, Final
 
-import numpy as np
 import polars as pl
 
-from foundation_lab.charts.drawing.chart import Alert, Axis, Fault
-from foundation_lab.charts.drawing.marks import Box, Label, Marker, Points, Position, Share, period
-from foundation_lab.charts.drawing.texts import (
-    LONGEST_ROW_NAME,
-    LONGEST_TITLE,
-    LONGEST_TOOLTIP,
-    shortened,
-    some_names,
-    text_width,
-)
-from foundation_lab.charts.palette import (
-    ALERT_COLOUR,
-    BLACK,
-    FAULT_COLOUR,
-    RESOLVED_COLOUR,
-    translucent,
-)
-from foundation_lab.prose import plain
+from foundation_lab.charts.drawing.chart import Alert, Fault, Lane
+from foundation_lab.charts.drawing.texts import LONGEST_TITLE, LONGEST_TOOLTIP, shortened
+from foundation_lab.charts.drawing.timeline import Timeline
+from foundation_lab.charts.names import Names, short_labels
+from foundation_lab.charts.palette import GREY, RED, UNUSUAL_COLOUR
+from foundation_lab.prose import CODE, code, plain
+from foundation_lab.recording.dataframes import Backdrop
 from foundation_lab.recording.fault_names import name_faults
 from foundation_lab.recording.fault_spans import fault_spans
-from foundation_lab.recording.spans import alert_spans, merge_spans
+from foundation_lab.recording.sessions.absences import absences
+from foundation_lab.recording.spans import alert_spans, down_spans, merge_spans
+from foundation_lab.units.values import Formatter
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Iterator, Sequence
 
     from foundation_lab.charts.drawing.chart import Chart
-    from foundation_lab.charts.drawing.marks import Symbol, Value
-    from foundation_lab.charts.drawing.timeline import Timeline
-    from foundation_lab.recording.dataframes import Backdrop
+    from foundation_lab.charts.drawing.marks import Value
+    from foundation_lab.recording.events import Events
+
+Span = tuple[float, float]
 
 MANY_BANDS: Final = 60
 """The number of faults above which occurrences close to each other are drawn as one band."""
 
 MAX_BANDS: Final = 240
-"""The largest number of bands in a chart, one for every few pixels; the longest ones are drawn.
-
-Occurrences of one fault are merged if the gap between them is less than the length of the time axis
-divided by this number.
-"""
+"""A band or a gap would be invisible if it were shorter than the axis divided by this number."""
 
 MAX_ALERTS: Final = 500
 """The largest number of alerts in a chart; the first ones are drawn."""
 
-FAULT_FILL: Final = translucent(FAULT_COLOUR, 0.16)
-_FAULT_OUTLINE: Final = translucent(FAULT_COLOUR, 0.5)
+_MOST_LANES: Final = 8
+"""With more, the faults of one kind share a lane, so that the ruler leaves room for the charts."""
 
-_MOST_NAMES: Final = 6
-"""The number of bands, and of alerts, up to which each gets a label."""
+_MOST_PERIODS: Final = 3
+"""A fault that recurs more often is described by its count."""
 
-_NARROWEST: Final = 620
-"""The pixels of the time axis on a printed page, or in a narrow cell."""
-
-_NAME_SIZE: Final = 11
-_LINE_HEIGHT: Final = 14
-_MARKER_SIZE: Final = 11
-_MARKER_ROWS: Final = 3
+_MOST_VIOLATIONS: Final = 3
 
 
-def faults_of(time: Timeline) -> tuple[list[Fault], list[str]]:
-    """Return `faults_between` the ends of an axis, at their positions on it."""
-    if time.axis.range[0] is None:
+def lanes_of(time: Timeline) -> list[Lane]:
+    """Return the lanes of the run whose time an axis shows."""
+    if time.backdrop is None or time.axis.range[0] is None:
+        return []
+    period = time.begin, time.begin + time.span
+    write = Formatter(time.clock, time.in_model_time)
+    lanes = [*warm_up_lanes(time.backdrop, period, write)]
+    if time.recording is None:  # the backdrop may stand for several seeds
+        return lanes + fault_lanes(time.backdrop, period, write)
+    faults = fault_lanes(time.recording, period, write) if time.backdrop.injected else []
+    return [*lanes, *faults, *violation_lanes(time.backdrop, period, write)]
+
+
+def fault_lanes(run: Events | Backdrop, period: Span, write: Formatter) -> list[Lane]:
+    """Return a lane for each kind of fault and target, by their starts."""
+    first, last = period
+    faults = _with_downtime(run).filter(pl.col("start") <= last, pl.col("end") >= first)
+    targets: dict[tuple[str, str], list[Span]] = {}
+    rows = faults.sort("start", maintain_order=True).select("kind", "service", "start", "end")
+    for kind, service, start, end in rows.iter_rows():
+        targets.setdefault((kind, service), []).append((start, end))
+    lanes: dict[object, list[tuple[str, str]]] = {}
+    for (kind, service), spans in targets.items():  # targets that are hit together share a lane
+        lanes.setdefault((kind, *spans), []).append((kind, service))
+    if len(lanes) > _MOST_LANES:
+        lanes = {}
+        for kind, service in targets:
+            lanes.setdefault(kind, []).append((kind, service))
+    return [
+        _lane(name_faults(own), [span for one in own for span in targets[one]], period, write)
+        for own in lanes.values()
+    ]
+
+
+def warm_up_lanes(run: Backdrop, period: Span, write: Formatter) -> Iterator[Lane]:
+    """Yield the warm-up, if a period has some of it."""
+    (first, last), end = period, run.warm_up
+    if end is not None and end > first:
+        times = write.span(run.horizon[0], end)
+        yield Lane("warm-up", times, ((first, min(end, last)),), colour=GREY)
+
+
+def violation_lanes(run: Backdrop, period: Span, write: Formatter) -> Iterator[Lane]:
+    """Yield the moments at which the first few rules broke."""
+    first, last = period
+    within = sorted((time, rule) for rule, time in run.violations if first <= time <= last)
+    for time, rule in within[:_MOST_VIOLATIONS]:
+        yield Lane(f"× {code(rule)} violated", write.time(time), ((time, time),), colour=RED)
+
+
+def lanes_of_runs(runs: Sequence[tuple[object, Sequence[Lane]]]) -> list[Lane]:
+    """Return the lanes of some labelled runs. Those that not all runs have name their runs."""
+    labels: dict[Lane, list[str]] = {}
+    for label, lanes in runs:
+        for lane in lanes:
+            labels.setdefault(lane, []).append(str(label))
+    return [
+        lane if len(own) == len(runs) else lane._replace(runs=tuple(own))
+        for lane, own in labels.items()
+    ]
+
+
+def placed(lanes: Sequence[Lane], time: Timeline) -> list[Lane]:
+    """Return lanes as a chart has them: on its axis, and with short names as plain text."""
+    mentioned = (name for lane in lanes for name in (*CODE.findall(lane.what), *lane.runs))
+    names = Names(labels=short_labels(mentioned) | dict(time.names.labels))
+    return [
+        lane._replace(
+            what=shortened(CODE.sub(lambda name: names.label(name[1]), lane.what), LONGEST_TITLE),
+            spans=tuple(tuple(time.at(span)) for span in lane.spans),
+            runs=tuple(map(names.label, lane.runs)),
+        )
+        for lane in lanes
+    ]
+
+
+def with_periods(chart: Chart, name: str, periods: Sequence[Span]) -> Chart:
+    """Return a chart over a run's time with a further lane for some periods, in seconds."""
+    x = chart.panels[0].x
+    if x.time is None:
+        return chart
+    clock, first, last = x.time
+    within = [(start, end) for start, end in periods if start <= last and end >= first]
+    if not within:
+        return chart
+    lane = _lane(name, within, (first, last), Formatter(clock))._replace(colour=UNUSUAL_COLOUR)
+    return replace(chart, lanes=[*chart.lanes, *placed([lane], Timeline(clock))])
+
+
+def period_text(start: float, end: float, write: Formatter) -> str:
+    """Return a period, or a single time if both ends read the same."""
+    return write.time(start) if write.time(start) == write.time(end) else write.span(start, end)
+
+
+def merged(spans: Sequence[Span], gap: float) -> tuple[Span, ...]:
+    """Merge the periods that overlap, or are at most `gap` apart.
+
+    >>> merged([(0, 2), (1, 3), (3.5, 4), (6, 7)], gap=1)
+    ((0, 4), (6, 7))
+    """
+    joined: list[Span] = []
+    for start, end in sorted(spans):
+        if joined and start <= joined[-1][1] + gap:
+            joined[-1] = joined[-1][0], max(end, joined[-1][1])
+        else:
+            joined.append((start, end))
+    return tuple(joined)
+
+
+def _lane(what: str, periods: Sequence[Span], axis: Span, write: Formatter) -> Lane:
+    (first, last), spans = axis, sorted(set(periods))
+    times = [  # a fault that never ends has the end of the run
+        f"from {write.time(start)}" if end >= last else period_text(start, end, write)
+        for start, end in spans[:_MOST_PERIODS]
+    ]
+    if len(spans) > _MOST_PERIODS:
+        until = min(max(end for _, end in spans), last)
+        times = [f"{len(spans):,} times in {write.span(spans[0][0], until)}"]
+    least = (last - first) / MAX_BANDS
+    drawn = [(max(start, first), min(max(end, start + least), last)) for start, end in spans]
+    return Lane(what, ", ".join(times), merged(drawn, least))
+
+
+def _with_downtime(run: Events | Backdrop) -> pl.DataFrame:
+    """Return the faults. A crash takes no time, so it is extended until its target is back."""
+    faults = fault_spans(run)
+    if isinstance(run, Backdrop) or not (faults["duration"] == 0).any():
+        return faults
+    of_agents = absences(run).select("start", pl.col("end").fill_null(math.inf), service="agent")
+    every = pl.concat([down_spans(run), of_agents], how="diagonal_relaxed")
+    down = every.group_by("service", "start").agg(back=pl.max("end"))
+    return faults.join(down, ["service", "start"], "left", maintain_order="left").with_columns(
+        end=pl.when(duration=0).then(pl.max_horizontal("end", "back")).otherwise("end")
+    )
+
+
+def alerts_of(timeline: Timeline) -> tuple[list[Alert], list[str]]:
+    """Return the alerts for a chart, and notes on those that it leaves out."""
+    if timeline.recording is None:
         return [], []
-    faults, notes = faults_between(time.backdrop, time.begin, time.begin + time.span)
-    return [Fault(kind, service, *time.at(span)) for kind, service, *span in faults], notes
+    spans = alert_spans(timeline.recording)
+    alerts = []
+    for row in spans.head(MAX_ALERTS).iter_rows(named=True):
+        description = f"{row['severity']}: {row['rule']} [{row['key']}]"
+        if row["value"] is not None:
+            description += f", value {round(row['value'], 4)}"
+        start, end = timeline.at([row["start"], row["end"]])
+        description = shortened(description, LONGEST_TOOLTIP)
+        alerts.append(Alert(row["rule"], description, start, None if row["open"] else end))
+    if len(alerts) < spans.height:
+        return alerts, [f"the first {len(alerts):,} of {spans.height:,} alerts"]
+    return alerts, []
 
 
 def faults_between(
@@ -95,41 +222,10 @@ def faults_between(
     return list(map(Fault, shown["kind"], shown["service"], starts, ends)), notes
 
 
-def alerts_of(timeline: Timeline) -> tuple[list[Alert], list[str]]:
-    """Return the alerts for a chart, and notes on those that it leaves out."""
-    if timeline.recording is None:
-        return [], []
-    spans = alert_spans(timeline.recording)
-    alerts = []
-    for row in spans.head(MAX_ALERTS).iter_rows(named=True):
-        description = f"{row['severity']}: {row['rule']} [{row['key']}]"
-        if row["value"] is not None:
-            description += f", value {round(row['value'], 4)}"
-        start, end = timeline.at([row["start"], row["end"]])
-        description = shortened(description, LONGEST_TOOLTIP)
-        alerts.append(Alert(row["rule"], description, start, None if row["open"] else end))
-    if len(alerts) < spans.height:
-        return alerts, [f"the first {len(alerts):,} of {spans.height:,} alerts"]
-    return alerts, []
-
-
 def label_of(faults: Sequence[Fault]) -> str:
     """Return one line on some faults, in which each kind is named once."""
     pairs = ((fault.kind, shortened(fault.service)) for fault in faults)
     return shortened(plain(name_faults(pairs)), LONGEST_TITLE)
-
-
-def with_periods(chart: Chart, name: str, periods: Sequence[tuple[float, float]]) -> Chart:
-    """Return a chart over a run's time with some periods, in seconds, shaded like faults."""
-    time = chart.panels[0].x.time
-    if time is None:
-        return chart
-    boxes = []
-    for seconds in periods:
-        start, end = (Share((each - time.start) / (time.end - time.start)) for each in seconds)
-        corners = Position(start, Share(0)), Position(end, Share(1))
-        boxes.append(Box(*corners, FAULT_FILL, name=name, panel=None))
-    return replace(chart, guides=[*boxes, *chart.guides])
 
 
 def bands_of(faults: Sequence[Fault]) -> dict[tuple[Value, Value], str]:
@@ -138,147 +234,3 @@ def bands_of(faults: Sequence[Fault]) -> dict[tuple[Value, Value], str]:
     for fault in faults:
         at_once.setdefault((fault.start, fault.end), []).append(fault)
     return {span: label_of(own) for span, own in at_once.items()}
-
-
-def with_incidents_drawn(chart: Chart) -> Chart:
-    """Return the chart with marks and guides in place of its faults and alerts.
-
-    Faults become bands, alerts become markers on the upper edge, and a few of both are named above
-    the panels.
-    """
-    bands = _bands(chart)
-    names = [band.label for band in bands if band.label is not None]
-    names += _names_of_alerts(chart, first_line=int(bool(names)))
-    room = max((round(name.at.up) + _LINE_HEIGHT for name in names), default=0)
-    panels = list(chart.panels)
-    if chart.alerts:
-        shares = Axis(range=(0, 1), is_visible=False, is_fixed=True)
-        panels.append(replace(panels[0], y=shares, heading="", follows=0, is_overlay=True))
-    return replace(
-        chart,
-        panels=panels,
-        marks=[*chart.marks, *_alert_markers(chart, panel=len(panels) - 1)],
-        guides=[*chart.guides, *(band.box for band in bands), *names],
-        faults=(),
-        alerts=(),
-        height=chart.height + room,
-        margins=chart.margins._replace(top=chart.margins.top + room),
-    )
-
-
-class _Band(NamedTuple):
-    box: Box
-    label: Label | None = None
-
-
-def _bands(chart: Chart) -> list[_Band]:
-    """Return a band for each period of a fault.
-
-    All labels stand in one line. They are the names if these fit, and otherwise numbers that the
-    legend explains. If not even numbers fit, only the legend names the faults.
-    """
-    at_once = bands_of(chart.faults)
-    names = list(at_once.values())
-    numbers = {name: str(number) for number, name in enumerate(dict.fromkeys(names), 1)}
-    boxes = [period(*span, FAULT_FILL, outline=_FAULT_OUTLINE, panel=None) for span in at_once]
-    starts = [start for start, _ in at_once]
-
-    if labels := _in_one_line(chart, starts, names):
-        keys = ["fault on"] * len(names)
-    elif labels := _in_one_line(chart, starts, [numbers[name] for name in names]):
-        keys = [f"{numbers[name]}: {name}" for name in names]
-    else:
-        key = shortened(f"fault on: {some_names(names)}", LONGEST_TITLE)
-        return [_Band(replace(box, name=key)) for box in boxes]
-    return [
-        _Band(replace(box, name=key), label)
-        for box, key, label in zip(boxes, keys, labels, strict=True)
-    ]
-
-
-def _in_one_line(chart: Chart, starts: Sequence[Value], texts: Sequence[str]) -> list[Label]:
-    """Return a label at each start; none at all if two of them would touch."""
-    placed = [_placed(chart, start, text, BLACK) for start, text in zip(starts, texts, strict=True)]
-    fit = all(one.right <= other.left for one, other in pairwise(placed))
-    if fit and 0 < len(placed) <= _MOST_NAMES and placed[0].left >= 0:
-        return [name.label for name in placed]
-    return []
-
-
-def _alert_markers(chart: Chart, panel: int) -> list[Points]:
-    bottom, top = chart.panels[0].upward
-    panel_height = (top - bottom) * (chart.height - chart.margins.top - chart.margins.bottom)
-    fired = [(alert.start, alert.description) for alert in chart.alerts]
-    resolved = [(alert.end, alert.description) for alert in chart.alerts if alert.end is not None]
-
-    def markers(name: str, events: list[tuple[Value, str]], colour: str, symbol: Symbol) -> Points:
-        times = np.array([time for time, _ in events])
-        heights = 1 - _rows(_share(chart, times)) * _MARKER_SIZE / panel_height
-        return Points(
-            name,
-            times,
-            heights,
-            colour,
-            marker=Marker(_MARKER_SIZE, symbol),
-            texts=[description for _, description in events],
-            shows_values=False,
-            panel=panel,
-        )
-
-    found = []
-    if fired:
-        found.append(markers("alert fires", fired, ALERT_COLOUR, "triangle-down"))
-    if resolved:
-        found.append(markers("alert resolved", resolved, RESOLVED_COLOUR, "triangle-up-open"))
-    return found
-
-
-def _rows(shares: Any) -> Any:
-    """Return a row for each marker, so that markers close to each other remain visible."""
-    rows = np.zeros(len(shares))
-    for earlier, later in pairwise(np.argsort(shares, kind="stable")):
-        if shares[later] - shares[earlier] < _MARKER_SIZE / _NARROWEST:
-            rows[later] = (rows[earlier] + 1) % _MARKER_ROWS
-    return rows
-
-
-def _names_of_alerts(chart: Chart, first_line: int) -> list[Label]:
-    """Return the names of a few alerts, or of each rule's first, each in the lowest free line."""
-    alerts = chart.alerts
-    if len(alerts) > _MOST_NAMES:
-        alerts = list({alert.rule: alert for alert in reversed(alerts)}.values())
-    if len(alerts) > _MOST_NAMES:
-        return []
-    free_from: list[float] = []  # for each line, as a share of the time axis
-    labels = []
-    for start, rule in sorted((alert.start, alert.rule) for alert in alerts):
-        label, left, right = _placed(chart, start, shortened(rule, LONGEST_ROW_NAME), ALERT_COLOUR)
-        line = next((n for n, free in enumerate(free_from) if free <= left), len(free_from))
-        free_from[line : line + 1] = [right]
-        up = label.at.up + _LINE_HEIGHT * (first_line + line)
-        labels.append(replace(label, at=label.at._replace(up=up)))
-    return labels
-
-
-class _Placed(NamedTuple):
-    """A label with its two ends, as shares of the time axis."""
-
-    label: Label
-    left: float
-    right: float
-
-
-def _placed(chart: Chart, time: Value, text: str, colour: str) -> _Placed:
-    """Return a label above the panels that begins at a time, or ends there if it lacks room."""
-    at = Position(time, Share(1), up=20 if any(panel.heading for panel in chart.panels) else 6)
-    label = Label(text, at, colour, size=_NAME_SIZE, side="left", edge="bottom", panel=None)
-    start, width = _share(chart, time), text_width(f"{text} ", _NAME_SIZE) / _NARROWEST
-    if start + width <= 1:
-        return _Placed(label, start, start + width)
-    return _Placed(replace(label, side="right"), start - width, start)
-
-
-def _share(chart: Chart, times: Any) -> Any:
-    """Return numbers or dates as shares of the time axis."""
-    first, last = np.array(chart.panels[0].x.range)
-    return (times - first) / (last - first)

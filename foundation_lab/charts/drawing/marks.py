@@ -103,11 +103,16 @@ class Series(_Mark):
 
 @dataclass(frozen=True, eq=False, kw_only=True)
 class Line(Series):
-    """Straight lines between points; `is_filled` shades the area down to 0."""
+    """Straight lines between points. `is_filled` shades the area down to 0, with an `opacity`.
+
+    A hatched area means waiting.
+    """
 
     width: float = 1.5
     dash: Dash = "solid"
     is_filled: bool = False
+    opacity: float = 0.45
+    is_hatched: bool = False
     marker: Marker | None = None
 
 
@@ -243,7 +248,10 @@ class Rule(_Guide):
 
 @dataclass(frozen=True)
 class Label(_Guide):
-    """A text that has one `side` and one `edge` at a position. Only plotly shows its `tooltip`."""
+    """A text that has one `side` and one `edge` at a position. Only plotly shows its `tooltip`.
+
+    Its part `bold` is set in bold type.
+    """
 
     text: str
     at: Position
@@ -255,6 +263,7 @@ class Label(_Guide):
     background: str | None = None
     outline: str | None = None
     tooltip: str = ""
+    bold: str = ""
 
 
 @dataclass(frozen=True)

@@ -114,9 +114,13 @@ class Scale:
         """Return the given ticks, or about `most` round ones at most; `text` writes numbers."""
         if not self.axis.is_visible:
             return []
-        labels = self._labels(most, text or _value_text)
+        labels = self._labels(most, text or (_value_text if self.axis.title else self.with_unit))
         ticks = map(Tick, self.shares(np.array(list(labels))).tolist(), labels.values())
         return [tick for tick in ticks if 0 <= round(tick.share, _DIGITS) <= 1]
+
+    def with_unit(self, value: Value) -> str:
+        """Return the label of a tick with the unit of the axis, which 0 does not need."""
+        return _value_text(value) + self.axis.suffix * bool(value)
 
     def number_at(self, share: float) -> float:
         """Return the number at a share of the length."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import unicodedata
 from collections.abc import Iterable
 from typing import Any, Final
@@ -27,6 +28,9 @@ LONGEST_TOOLTIP: Final = 400
 
 SHARE_BEFORE: Final = {"left": 0, "center": 0.5, "right": 1, "top": 0, "middle": 0.5, "bottom": 1}
 """The share of a text that lies left of each side, and above each edge."""
+
+BETWEEN_WORDS: Final = re.compile(r" (?!(?:[mµ]?s|min|h|%)(?!\w))")
+"""Matches a space that does not stand before a unit."""
 
 _MOST_NAMES: Final = 3
 """The faults, alert rules or streams that fit into one line."""
@@ -97,6 +101,29 @@ def text_width(text: str, size: float = 12) -> float:
     """Return the pixels that the longest line of a text takes at most."""
     lines = text.split("\n")
     return size * max(sum(map(_character_width, line)) for line in lines)
+
+
+def wrapped_to(text: str, pixels: float) -> list[str]:
+    """Return the lines of a text. It is broken only at spaces, and never before a unit."""
+    first, *words = BETWEEN_WORDS.split(text)
+    lines = [first]
+    for word in words:
+        if text_width(f"{lines[-1]} {word}") <= pixels:
+            lines[-1] += f" {word}"
+        else:
+            lines.append(word)
+    return lines
+
+
+def around(text: str, part: str) -> tuple[str, str, str]:
+    """Split a text around a part of it, which is its end or else its first occurrence.
+
+    >>> around("web3 3", "3"), around("a peak 5", "a"), around("web", "")
+    (('web3 ', '3', ''), ('', 'a', ' peak 5'), ('web', '', ''))
+    """
+    if not part:
+        return text, "", ""
+    return text.rpartition(part) if text.endswith(f" {part}") else text.partition(part)
 
 
 def text_height(text: str, size: float = 12) -> float:

@@ -12,6 +12,7 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.charts.drawing.chart import Axis, RunTime
+from foundation_lab.charts.names import Names
 from foundation_lab.recording.dataframes import Backdrop, backdrop_of, unit_in
 from foundation_lab.recording.time_units import has_unknown_unit
 from foundation_lab.units.clock import Clock, clock_in
@@ -36,6 +37,7 @@ class Timeline:
         begin, end: The `period`.
         span: Its length in seconds; 1 if it is empty.
         recording: The run whose alerts the chart shows, if any.
+        names: The colours and labels of that run's names, if a plot has set them.
     """
 
     def __init__(
@@ -48,6 +50,7 @@ class Timeline:
     ) -> None:
         self.backdrop, self.in_model_time = backdrop, in_model_time
         self.recording: Events | None = None
+        self.names = Names()
         self.begin, self.end = period or (0.0, 0.0)
         self.span = self.end - self.begin if self.end > self.begin else 1.0
         self.clock = clock_in(clock.unit or unit_in(backdrop), clock.start, clock.length)

@@ -11,20 +11,21 @@ from dataclasses import replace
 from itertools import pairwise
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
-from foundation_lab.charts.drawing.heading import with_headings_found
-from foundation_lab.charts.drawing.incidents import FAULT_FILL, bands_of, label_of
+from foundation_lab.charts.drawing.captions import LINE, height_of
 from foundation_lab.charts.drawing.labels import split_at_difference
 from foundation_lab.charts.drawing.marks import Bars, Box, Label, Points, Share
 from foundation_lab.charts.drawing.scales import Tick
 from foundation_lab.charts.drawing.texts import some_names, text_height, text_width
+from foundation_lab.charts.page import surroundings
 from foundation_lab.charts.page.rulers import Ruler
+from foundation_lab.charts.page.surroundings import Period
 from foundation_lab.charts.page.tooltips import WIDTH, Lists, packed, tracks_of
 from foundation_lab.charts.palette import ALERT_COLOUR, GRID, RED, RESOLVED_COLOUR
 from foundation_lab.charts.svg import elements
 from foundation_lab.charts.svg.coordinates import plots_of
 from foundation_lab.charts.svg.elements import PICTURE_WIDTH, safe
 from foundation_lab.charts.svg.frame import Frame, share_of
-from foundation_lab.charts.svg.legend import KEY_WIDTH, Key, keys_of, swatch
+from foundation_lab.charts.svg.legend import KEY_WIDTH, Key, keys_of
 from foundation_lab.prose import sentences
 
 if TYPE_CHECKING:
@@ -36,6 +37,9 @@ if TYPE_CHECKING:
     from foundation_lab.charts.svg.coordinates import Plot
 
 _TICKS: Final = 5
+_TICKS_OF_TIME: Final = 6
+_MOST_WITHOUT_RULER: Final = 2
+"""A chart over time with more panels has its times above them too."""
 _TICKS_IN_GRID: Final = 4
 _MOST_COLUMN_NAMES: Final = 16
 _MOST_LEVEL_NAMES: Final = 3
@@ -44,14 +48,14 @@ _TICKS_WHEN_ZOOMED: Final = (12, 40, 120)
 """The ticks of the whole axis in ever finer sets, from which the script picks one."""
 
 # Sizes in pixels. Those of texts follow from ``chart.css``.
-_TEXT: Final = 11
-_LINE: Final = 16
+_TEXT: Final = 12
 _BETWEEN_TICKS: Final = 24
-_OVERLAY: Final = 30
-_AXIS: Final = 19
+_AXIS: Final = 24
+_LEFT_COLUMN: Final = 56
 _NAME: Final = 20
-_BETWEEN_ROWS: Final = 6
-_BESIDE_LABELS: Final = 10
+_AROUND: Final = {"plain": 24, "chart": 34, "strip": 17, "substrip": 4, "text": 18, "section": 32}
+"""The room around each form of panel and its heading."""
+_BESIDE_LABELS: Final = 8
 _NARROW_PANEL: Final = 180
 _WIDEST_OVERHANG: Final = 110
 _HIGHEST_OVER_TIME: Final = 190
@@ -108,68 +112,68 @@ class _Cell(NamedTuple):
             return [Tick(share_of(each.at.y, self.plot.y), each.text) for each in left]
         if not (self.panel.y.is_labelled or self.is_sharing):
             return []
-        most = min(_TICKS, max(self.height // _BETWEEN_TICKS, 2))
-        return self.y.ticks(self.panel.y.most_ticks or most)
-
-
-class _Period(NamedTuple):
-    """A fault or an alert between two shares of the horizontal axis, with its class in CSS."""
-
-    start: float
-    end: float
-    text: str
-    style: str
+        return self.y.ticks(min(_TICKS, max(self.height // _BETWEEN_TICKS, 2)))
 
 
 def layout_of(chart: Chart, title: str) -> Layout:
     """Return a chart below a title, which may be empty."""
-    rows = _rows(with_headings_found(chart))
-    cells = [cell for row in rows for cell in row]
-    columns = max(map(len, rows))
-    periods = list(_periods(chart, cells[0].plot.x))
-    zoom = _zoom([cell.plot.x for cell in cells])
+    rows = _rows(chart)
+    cells = [cell for row in rows for cell in row if not cell.panel.is_text]
+    columns, x = max(map(len, rows)), rows[0][0].plot.x
+    zoom = _zoom([cell.plot.x for cell in cells or rows[0]])
+    control = _ZOOM_CONTROL if zoom else ""
     keys, notes = _keys(chart), sentences(chart.notes) if chart.notes else ""
+    is_timeline = any(panel.form != "plain" for panel in chart.panels)
 
+    ruler, height = surroundings.lanes(chart, x) if cells else ("", 0)
+    style = f"{_sizes(rows)};--lanes:{height}px"
+    is_tall = is_timeline or (x.axis.time and len(rows) > _MOST_WITHOUT_RULER)
+    if cells and is_tall and columns == 1 and zoom:
+        ruler += _ticks(cells[-1], columns)
+        height += _AXIS
     texts = [title, "    ".join(f"MM{key.text}" for key in keys), notes]
-    height = sum(_lines(text, PICTURE_WIDTH) * _NAME for text in texts) + 3 * _LINE
+    height += sum(_lines(text, PICTURE_WIDTH) * _NAME for text in texts) + 3 * LINE
     height += sum(_height(row, columns) for row in rows)
-    style = _sizes(rows)
-    # Stacked panels share the axis below the last one, so they shrink to fit on one sheet.
-    if columns == 1 and _PRINTED_HEIGHT < height <= 2 * _PRINTED_HEIGHT:
+    # Stacked panels shrink to fit on one sheet. A timeline goes on, and repeats its ruler.
+    if columns == 1 and not is_timeline and _PRINTED_HEIGHT < height <= 2 * _PRINTED_HEIGHT:
         style += f";--fit:{_PRINTED_HEIGHT / height:.2f}"
 
-    drawn = "".join(_row(row, rows, periods) for row in rows)
+    drawn = "".join(_row(row, rows) for row in rows)
+    if ruler:  # which stays in view, and so must the way out of a zoom
+        drawn, control = f'<div class="ruler"><div>{ruler}{control}</div></div>{drawn}', ""
+    drawn = f'<div class="stack">{surroundings.bands(chart, x) if cells else ""}{drawn}</div>'
     if chart.least_width:
         drawn = f'<div class="sideways" style="--needed:{chart.least_width}px">{drawn}</div>'
+    legend = f'<div class="keys">{_legend(keys)}{control}</div>'
+    kind = " timeline" * is_timeline + " captioned" * any(each.captions for each in chart.panels)
     html = (
-        f'<div class="plot themed" style="{style}">'
+        f'<div class="plot themed{kind}" style="{style}">'
         + (f'<p class="title">{safe(title)}</p>' if title else "")
-        + f'<div class="keys">{_legend(keys)}{_ZOOM_CONTROL if zoom else ""}</div>{drawn}'
+        + (drawn + legend if is_timeline else legend + drawn)
         + (f'<p class="soft">{safe(notes, _LONGEST_NOTES)}</p>' if notes else "")
         + "</div>"
     )
     lists = Lists()
     tracks = [[packed(track, lists) for track in tracks_of(cell.plot, cell.y)] for cell in cells]
-    named = [*periods, *_named_boxes(chart, cells[0].plot.x)]
-    spans = [(round(WIDTH * start), round(WIDTH * end), text) for start, end, text, _ in named]
+    named = [*surroundings.periods_of(chart, x), *_named_boxes(chart, x)]
+    spans = [(round(WIDTH * start), round(WIDTH * end), text) for start, end, text in named]
     data = {"tracks": tracks, "lists": lists.all(), "periods": spans, "zoom": zoom}
     return Layout(html, height, data)
 
 
 def _rows(chart: Chart) -> list[list[_Cell]]:
-    """Return the panels row by row. One that lies over another gets a row of its own."""
-    rows: dict[tuple[float, bool], list[_Cell]] = {}
+    """Return the panels row by row."""
+    rows: dict[float, list[_Cell]] = {}
     for number, (panel, plot) in enumerate(zip(chart.panels, plots_of(chart), strict=True)):
         bottom, top = panel.upward
-        row = rows.setdefault((-round(top, 6), panel.is_overlay), [])
+        row = rows.setdefault(-round(top, 6), [])
         y = Ruler(plot.y)
         if row and row[0].y.has_names and not panel.y.is_labelled:
             y = row[0].y
         height = round((top - bottom) * (chart.height - chart.margins.top - chart.margins.bottom))
-        if panel.x.time and not y.has_names:  # a page has many of these
+        if panel.form == "plain" and panel.x.time and not y.has_names:  # a page has many of these
             height = min(height, _HIGHEST_IN_STACK if chart.panels[1:] else _HIGHEST_OVER_TIME)
-        if panel.is_overlay and not panel.y.is_visible:  # the alerts of an edited figure
-            height = _OVERLAY
+            height = max(height, height_of(panel.captions) - LINE)
         guides: list[Guide] = []
         margins: dict[str, list[Label]] = {"left": [], "right": [], "top": []}
         for guide in (each for each in chart.guides if _belongs_to(each, number)):
@@ -211,18 +215,20 @@ def _belongs_to(guide: Guide, panel: int) -> bool:
 # -- Rows and panels -------------------------------------------------------------------------------
 
 
-def _row(row: Sequence[_Cell], rows: Sequence[Sequence[_Cell]], periods: Sequence[_Period]) -> str:
+def _row(row: Sequence[_Cell], rows: Sequence[Sequence[_Cell]]) -> str:
     """Return a row that lines up with the other `rows` with names, or with those without."""
+    if (panel := row[0].panel).is_text:
+        return f'<p class="words {panel.form}">{_title(panel)}</p>'
     labelled = [each for each in rows if each[0].panel.x.is_visible] or rows
     is_named = (row if row[0].panel.x.is_visible else labelled[0])[0].y.has_names
     columns = max(len(each) for each in labelled if each[0].y.has_names == is_named)
-    name = f"<b>{safe(row[0].panel.row)}</b>" if row[0].panel.row else ""
-    cells = "".join(_cell(cell, columns, periods) for cell in row)
+    cells = "".join(_cell(cell, columns) for cell in row)
     style = "panels" + " named" * is_named + " several" * (columns > 1)
-    return f'<div class="{style}" style="--columns:{columns}">{name}{cells}</div>'
+    style += f" {panel.form}" * panel.is_strip + " charted" * (panel.form == "chart")
+    return f'<div class="{style}" style="--columns:{columns}">{cells}</div>'
 
 
-def _cell(cell: _Cell, columns: int, periods: Sequence[_Period]) -> str:
+def _cell(cell: _Cell, columns: int) -> str:
     panel, heading = cell.panel, _heading(cell.panel)
     frame = Frame(cell.plot, cell.width or PICTURE_WIDTH / columns, cell.height)
     # Upright lines are drawn only if they have their own colour, as a diagram's lifelines do.
@@ -233,16 +239,18 @@ def _cell(cell: _Cell, columns: int, periods: Sequence[_Period]) -> str:
     if cell.width:
         size = f"max-width:{cell.width}px;aspect-ratio:{cell.width}/{cell.height};margin:0 auto"
         box = f' viewBox="0 0 {cell.width} {cell.height}"'
-    content = "".join(map(_stripe, periods)) + f'<svg class="marks"{box}>{marks}</svg>'
+    content = f'<svg class="marks"{box}>{marks}</svg>'
     content += f"<svg{box}>{remarks}</svg>" if remarks else ""
-    above = f"<small>{_in_lines(heading)}</small>" if heading else ""
+    above = f"<small>{_title(panel)}</small>" if heading else ""
     if top := cell.margins["top"]:
         above += _names([Tick(share_of(each.at.x, cell.plot.x), each.text) for each in top])
     room = f' style="padding-bottom:{_room_above(cell)}px"' if _room_above(cell) else ""
-    label = ", ".join(filter(None, [panel.row, *heading.splitlines()])) or "chart"
+    about = [caption.text for caption in panel.captions] if panel.is_strip else []
+    label = ", ".join([*heading.splitlines(), *about]) or "chart"
     style = "cell" + " bare" * (not panel.x.is_visible) + " sharing" * cell.is_sharing
     return (
         f'<div class="{style}"><div class="above"{room}>{above}</div>'
+        f"{surroundings.captions(panel, cell.plot.y, cell.height)}"
         f'<div class="panel" tabindex="0" role="group" aria-label="{safe(label)}" '
         f'style="{size}">{_y_axis(cell)}{_results(cell)}'
         f'<div class="zoom"><div>{content}</div></div></div>{_x_axis(cell, columns)}</div>'
@@ -261,7 +269,16 @@ def _room_above(cell: _Cell) -> int:
 
 
 def _heading(panel: Panel) -> str:
-    return ", ".join(filter(None, [panel.heading, panel.y.title.replace("\n", " ")]))
+    """Return the heading with the title of the vertical axis, whose unit is in its ticks."""
+    title = panel.y.title.replace("\n", " ")
+    if panel.y.suffix:
+        title = title.removesuffix(f" ({panel.y.unit})")
+    return ", ".join(filter(None, [panel.heading, title]))
+
+
+def _title(panel: Panel) -> str:
+    remark = panel.remark and f" <span>{safe(panel.remark)}</span>"
+    return f"<b>{_in_lines(_heading(panel))}</b>{remark}"
 
 
 def _y_axis(cell: _Cell) -> str:
@@ -308,17 +325,22 @@ def _has_x_axis(panel: Panel, columns: int) -> bool:
 def _x_axis(cell: _Cell, columns: int) -> str:
     if not _has_x_axis(cell.panel, columns):
         return ""
-    x = Ruler(cell.plot.x)
-    ticks = x.ticks(_TICKS if columns == 1 else _TICKS_IN_GRID)
+    title = _x_title(cell.panel)
+    return _ticks(cell, columns) + (
+        f'<small class="x-title">{safe(title)}</small>' if title else ""
+    )
+
+
+def _ticks(cell: _Cell, columns: int) -> str:
+    x, most = Ruler(cell.plot.x), _TICKS_OF_TIME if cell.panel.x.time else _TICKS
+    ticks = x.ticks(most if columns == 1 else _TICKS_IN_GRID)
     least = max((text_width(tick.text, _TEXT) for tick in ticks), default=0) / _gap(ticks)
     labels = "".join(
         f'<span style="left:{100 * share:z.1f}%">{_in_lines(text)}</span>' for share, text in ticks
     )
-    axis = f'<div class="axis" style="--least:{least:.0f}px">{labels}</div>'
     if x.has_names and least > _NARROW_PANEL / columns:
-        axis = _names(ticks)
-    title = _x_title(cell.panel)
-    return axis + (f'<small class="x-title">{safe(title)}</small>' if title else "")
+        return _names(ticks)
+    return f'<div class="axis" style="--least:{least:.0f}px">{labels}</div>'
 
 
 def _gap(ticks: Sequence[Tick]) -> float:
@@ -353,7 +375,9 @@ def _sizes(rows: Sequence[Sequence[_Cell]]) -> str:
     """Return the room beside the panels, which is the same in all rows so that they line up."""
     numbers, names, overhang = 0.0, 0.0, 0.0
     for cell in (cell for row in rows for cell in row):
-        widest = max((text_width(tick.text, _TEXT) for tick in cell.ticks), default=0)
+        texts = [cell.panel.heading] if cell.panel.is_strip else [tick.text for tick in cell.ticks]
+        widest = max((text_width(text, _TEXT) for text in texts), default=0)
+        widest *= _USUAL_TEXT if cell.panel.is_strip else 1
         if cell.y.has_names:
             names = max(names, widest + max(_indents(cell), default=0))
         else:
@@ -361,7 +385,7 @@ def _sizes(rows: Sequence[Sequence[_Cell]]) -> str:
         results = (text_width(label.text, _TEXT) for label in cell.margins["right"])
         overhang = max([overhang, *results, *_overhangs(cell.plot)])
     sizes = {
-        "numbers": numbers + _BESIDE_LABELS,
+        "numbers": max(numbers + _BESIDE_LABELS, _LEFT_COLUMN * (len(rows[0]) == 1)),
         "names": _USUAL_TEXT * names + _BESIDE_LABELS if names else 0,
         "overhang": min(overhang, _WIDEST_OVERHANG),
     }
@@ -384,51 +408,33 @@ def _overhangs(plot: Plot) -> Iterator[float]:
 
 def _height(row: Sequence[_Cell], columns: int) -> int:
     def of(cell: _Cell) -> int:
-        lines = _lines(_heading(cell.panel), PICTURE_WIDTH / columns)
+        panel = cell.panel
+        lines = (
+            0 if panel.is_strip else _lines(_heading(panel) + panel.remark, PICTURE_WIDTH / columns)
+        )
         lines += 3 * bool(cell.margins["top"])
-        if not _has_x_axis(cell.panel, columns):
-            return cell.height + _LINE * lines
-        return cell.height + _LINE * (lines + bool(_x_title(cell.panel))) + _AXIS
+        height = cell.height + _NAME * lines + _room_above(cell) + _AROUND[panel.form]
+        if not _has_x_axis(panel, columns):
+            return height
+        return height + _AXIS + LINE * bool(_x_title(panel))
 
-    return (
-        max(of(cell) + _room_above(cell) for cell in row)
-        + _BETWEEN_ROWS
-        + _NAME * bool(row[0].panel.row)
-    )
+    return max(map(of, row))
 
 
 def _lines(text: str, width: float) -> int:
     return sum(math.ceil(text_width(line, _TEXT) / width) for line in text.splitlines())
 
 
-# -- Faults, alerts and legend ---------------------------------------------------------------------
+# -- Legend ----------------------------------------------------------------------------------------
 
 
-def _periods(chart: Chart, x: Scale) -> Iterator[_Period]:
-    for (start, end), name in bands_of(chart.faults).items():
-        yield _Period(x.share(start), x.share(end), f"fault on: {name}", "band")
-    moments = {}  # lines closer than a hundredth of the axis would merge
-    for alert in reversed(chart.alerts):
-        for style, time in (("fires", alert.start), ("resolved", alert.end)):
-            if time is not None:
-                at = x.share(time)
-                text = f"alert {style}: {alert.description}"
-                moments[style, int(100 * at)] = _Period(at, at, text, style)
-    yield from reversed(moments.values())
-
-
-def _named_boxes(chart: Chart, x: Scale) -> Iterator[_Period]:
+def _named_boxes(chart: Chart, x: Scale) -> Iterator[Period]:
     """Yield the named periods that lie behind all panels."""
     for box in chart.guides:
         if isinstance(box, Box) and box.name and (box.panel is None or not chart.panels[1:]):
             start, end = share_of(box.start.x, x), share_of(box.end.x, x)
             if math.isfinite(start + end):
-                yield _Period(start, end, box.name, "")
-
-
-def _stripe(period: _Period) -> str:
-    left, right = (100 * min(max(share, 0), 1) for share in period[:2])
-    return f'<i class="{period.style}" style="left:{left:.4g}%;width:{right - left:.4g}%"></i>'
+                yield Period(start, end, box.name)
 
 
 def _keys(chart: Chart) -> list[Key]:
@@ -441,8 +447,6 @@ def _keys(chart: Chart) -> list[Key]:
         keys.append(Key(dotted(ALERT_COLOUR), f"alert fires: {rules}"))
     if any(alert.end is not None for alert in chart.alerts):
         keys.append(Key(dotted(RESOLVED_COLOUR), "alert resolved"))
-    if chart.faults:
-        keys.append(Key(swatch(FAULT_FILL), f"fault on: {label_of(chart.faults)}"))
     return keys
 
 

@@ -45,7 +45,7 @@ class Ruler:
     def ticks(self, most: int) -> Sequence[Tick]:
         """Return the labels of the axis; those of a run's time are on its clock."""
         if self._time is None or not self.scale.axis.is_visible:
-            return self.scale.ticks(most)
+            return self.scale.ticks(most, self.scale.with_unit)
         return time_ticks(self._time, most)
 
     def place(self, start: float, end: float) -> str:

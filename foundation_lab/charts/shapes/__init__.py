@@ -5,8 +5,8 @@ with a unit from `units.values`. It chooses the displayed unit, axes, colours, l
 shortens names, and adds a note if it leaves something out.
 
 - `lines`: panels of curves over time or over a parameter. `curves` has their data types,
-  `curve_marks` draws them, and `thinning` chooses among too many points.
-- `grid`: rows of small panels over time.
+  `curve_marks` draws them, `line_ends` labels them, and `thinning` chooses among too many points.
+- `timeline`: a run from top to bottom, as charts, strips and constants on one time axis.
 - `lanes`: states and events over time, with a row for each subject.
 - `dots`: estimates with intervals, in named rows.
 - `bars`: lengths in named rows, and histograms.

@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from itertools import cycle
 from typing import TYPE_CHECKING, Any, Final
 
 import numpy as np
 
+from foundation_lab.charts.drawing.chart import Caption
 from foundation_lab.charts.drawing.labels import labels_of
 from foundation_lab.charts.drawing.marks import Band, Bars, Intervals, Line, Marker, Points, Steps
 from foundation_lab.charts.drawing.texts import LONGEST_NAME, LONGEST_TITLE, shortened
-from foundation_lab.charts.palette import BLACK, SERIES_COLOURS, translucent
+from foundation_lab.charts.names import Names
+from foundation_lab.charts.palette import BLACK, GREY, colours_of, translucent
 from foundation_lab.charts.request_ids import requests_of
 from foundation_lab.charts.shapes.scale import finite, first, floats
 from foundation_lab.charts.shapes.thinning import MAX_POINTS, thinned
@@ -25,6 +28,9 @@ if TYPE_CHECKING:
 
     CurveMark = Line | Points | Bars | Band
 
+MOST_LINES: Final = 10
+"""The most groups of curves over time. Each has a label at its end, and five have a colour."""
+
 _MOST_MARKERS: Final = 60
 """With more values, their markers would merge into a thick line."""
 
@@ -34,7 +40,9 @@ _MOST_KEYS: Final = 20
 _SYMBOLS: Final[tuple[Symbol, ...]] = (
     "circle", "square", "diamond", "triangle-up", "triangle-down", "x", "triangle-left",
 )  # fmt: skip
-"""The markers tell estimates apart in grey, too. With the 10 colours, 70 curves look different."""
+"""The markers tell estimates apart, also those that are grey."""
+
+_NO_NAMES: Final = Names()
 
 _DASHES: Final[tuple[Dash, ...]] = ("dash", "dashdot", "dot")
 
@@ -53,6 +61,7 @@ class Pen:
         positions: Converts `Curve.x` to positions on the horizontal axis.
         notes: Receives a note on whatever is left out.
         is_over_time: Whether the horizontal axis is one of time, and not of a parameter.
+        names: The colours and labels that some of the curves have throughout their run.
         plural: What the groups of curves are, such as ``runs``.
         most_points: The most points of a curve over time.
 
@@ -67,6 +76,7 @@ class Pen:
         notes: list[str],
         *,
         is_over_time: bool = True,
+        names: Names = _NO_NAMES,
         plural: str = "series",
         most_points: int = MAX_POINTS,
     ) -> None:
@@ -75,22 +85,39 @@ class Pen:
         curves = [curve for panel in panels for curve in panel.curves]
         groups: Sequence[str] = [*dict.fromkeys(_group(one) for one in curves if not one.colour)]
         if is_over_time:
-            groups = first(groups, len(SERIES_COLOURS), plural, notes)
+            groups = first(groups, MOST_LINES, plural, notes)
         elif len(groups) > _MOST_KEYS:
             notes.append(f"{len(groups)} curves, named in their tooltips")
         self._numbers = {group: number for number, group in enumerate(groups)}
+        free = colours_of([*names.colours, *(one for one in groups if not names.has_key(one))])
         self.colours = {
-            group: SERIES_COLOURS[number % len(SERIES_COLOURS)]
-            for group, number in self._numbers.items()
+            group: names.colour(group) if names.has_key(group) else free.get(group, GREY)
+            for group in groups
         }
         longest = LONGEST_NAME if is_over_time else LONGEST_TITLE
-        self._labels = labels_of((curve.name for curve in curves), longest)
-        self._dashes = _dashes_of_covering(panels) if is_over_time else {}
+        short = {curve.name: names.label(curve.name) for curve in curves}
+        labels = labels_of(short.values(), longest)
+        self._labels = {name: labels[label] for name, label in short.items()}
+        self._dashes: dict[str, Dash] = {}
+        if is_over_time:
+            greys = [group for group, colour in self.colours.items() if colour == GREY]
+            self._dashes |= zip(greys[1:], cycle(_DASHES))
+            covering = _dashes_of_covering(panels).items()  # a run's name has one look throughout
+            self._dashes |= {name: dash for name, dash in covering if not names.has_key(name)}
+            self._dashes |= {group: "dash" for group in groups if names.is_dashed(group)}
+
+    def caption(self, curve: Curve, scale: Scale, note: str) -> Caption | None:
+        """Return the label at the end of a line, if that is drawn."""
+        if (colour := self._colour(curve)) is None:
+            return None
+        end = scale.at(finite(curve.y)[-1:]).tolist()
+        is_dashed = self._dashes.get(curve.name, curve.dash) != "solid"
+        return Caption(self._labels[curve.name], note, colour, end[0] if end else None, is_dashed)
 
     def marks(self, panel: Panel, scale: Scale) -> Iterator[CurveMark]:
         """Yield the marks of a panel, from the back to the front."""
         for curve in map(self._thinned, panel.curves):
-            colour = curve.colour or self.colours.get(_group(curve))
+            colour = self._colour(curve)
             if colour is None or not len(curve.x):
                 continue
             label = self._labels[curve.name] or shortened(panel.quantity or panel.heading)
@@ -102,18 +129,25 @@ class Pen:
                 width=curve.width or (1.5 if len(curve.x) > _MOST_MARKERS else 2),
                 dash=self._dashes.get(curve.name, curve.dash),
                 is_filled=curve.is_filled,
+                opacity=curve.opacity,
+                is_hatched=curve.is_hatched,
                 group=curve.group,
                 texts=curve.texts,
                 requests=curve.requests
                 if curve.work is None
                 else requests_of(curve.work, curve.run),
                 unit=scale.symbol,
-                in_legend=bool(curve.name) and len(self.colours) <= _MOST_KEYS,
+                in_legend=bool(curve.name)
+                and not curve.is_minor
+                and len(self.colours) <= _MOST_KEYS,
             )
             if self._is_over_time:
                 yield from self._over_time(curve, line, scale)
             else:
                 yield self._over_parameter(curve, line, scale, panel)
+
+    def _colour(self, curve: Curve) -> str | None:
+        return curve.colour or self.colours.get(_group(curve))
 
     def _thinned(self, curve: Curve) -> Curve:
         if len(curve.x) <= self._most_points or curve.kind in {"bars", "flags"}:
@@ -243,7 +277,7 @@ def _dashes_of_covering(panels: Sequence[Panel]) -> dict[str, Dash]:
     for panel in panels:
         plain = [
             curve
-            for curve in panel.curves[: len(SERIES_COLOURS)]
+            for curve in panel.curves[:MOST_LINES]
             if curve.kind in {"line", "steps"} and curve.name and not (curve.colour or curve.group)
         ]
         for place, curve in enumerate(plain):

@@ -1,4 +1,4 @@
-"""The data of `lines` and `grid`: panels of curves, with their limits and shaded spans."""
+"""The data of `lines` and `timeline`: panels of curves, with their limits and shaded spans."""
 
 from __future__ import annotations
 
@@ -22,12 +22,12 @@ class Curve:
     """Values over time or over a parameter.
 
     Attributes:
-        name: Its name in the legend. A curve without one is named after its panel, and not listed.
+        name: Its label. A curve without one is named after its panel, and only in tooltips.
         x: Ascending seconds since the start, a column of dates, or values of the parameter.
         y: The values, in the unit of the panel.
         kind: A ``line`` joins the values, ``steps`` hold each one, ``points`` are single
-            observations, and ``bars`` are stacked. ``flags`` mark events. In a `grid`, they need no
-            values, and stand at the top of the panel.
+            observations, and ``bars`` are stacked. ``flags`` mark events. A `timeline` puts
+            them at the top of the panel, so there they need no values.
         ends: If the values are those of windows that start at `x`, the end of each. Steps and bars
             then span their windows, and a line passes through the middles.
         interval: The lower and upper ends: a band over time, and error bars over a parameter.
@@ -37,6 +37,11 @@ class Curve:
         dash: Tells the curves of a group apart.
         width: The width of a line in pixels, if it must stand out.
         is_filled: Whether the area below a line is shaded.
+        opacity: That of the shading.
+        is_hatched: Whether the shading is hatched, which means waiting.
+        note: The words after its name, if they are not its peak.
+        is_lower_bound: Whether unfinished work may raise its values, and so its peak.
+        is_minor: Whether it is one of many thin lines, which share the label "18 others".
         texts: A remark for the tooltip of each value.
         requests: The request behind each value, if there is one.
         work: The rows behind the values, in place of `requests`.
@@ -57,6 +62,11 @@ class Curve:
     dash: Dash = "solid"
     width: float | None = None
     is_filled: bool = False
+    opacity: float = 0.45
+    is_hatched: bool = False
+    note: str | None = None
+    is_lower_bound: bool = False
+    is_minor: bool = False
     texts: Sequence[str] = ()
     requests: Sequence[Request | None] = ()
     work: pl.DataFrame | None = None
@@ -97,6 +107,8 @@ class Panel:
         floor: The axis reaches at least this value, which keeps an idle resource flat.
         like: A value that chooses the displayed unit, so that several panels can share one.
         from_zero: Whether the axis includes 0.
+        height: In a `timeline`, its pixels.
+        remark: In a `timeline`, the words after its heading.
     """
 
     heading: str
@@ -110,6 +122,8 @@ class Panel:
     like: float = 0
     from_zero: bool = True
     is_log: bool = False
+    height: int = 88
+    remark: str = ""
 
 
 class Parameter(NamedTuple):

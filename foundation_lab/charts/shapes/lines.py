@@ -9,19 +9,23 @@ from itertools import pairwise
 from typing import TYPE_CHECKING, Any, Final
 
 from foundation_lab.charts.drawing.canvas import Canvas, empty_chart
+from foundation_lab.charts.drawing.captions import height_of
 from foundation_lab.charts.drawing.chart import USUAL_MARGINS, Axis
 from foundation_lab.charts.drawing.marks import Label, Position, Rule, Share, period, vertical_rule
 from foundation_lab.charts.drawing.texts import text_width
+from foundation_lab.charts.names import Names
 from foundation_lab.charts.palette import translucent
 from foundation_lab.charts.shapes.curve_marks import Pen
 from foundation_lab.charts.shapes.curves import Parameter
+from foundation_lab.charts.shapes.line_ends import captions_of
 from foundation_lab.charts.shapes.scale import Scale, calls_for_logarithms, finite, first, gaps
 from foundation_lab.charts.shapes.thinning import MAX_POINTS
+from foundation_lab.units.values import Formatter
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
 
-    from foundation_lab.charts.drawing.chart import Chart
+    from foundation_lab.charts.drawing.chart import Caption, Chart
     from foundation_lab.charts.drawing.marks import Guide
     from foundation_lab.charts.drawing.timeline import Timeline
     from foundation_lab.charts.shapes.curves import Panel
@@ -83,21 +87,33 @@ def lines(
     else:
         horizontal, place = x, x.at
     pen = Pen(
-        panels, place, remarks, is_over_time=is_over_time, plural=plural, most_points=most_points
+        panels,
+        place,
+        remarks,
+        is_over_time=is_over_time,
+        names=Names() if isinstance(x, Parameter) else x.names,
+        plural=plural,
+        most_points=most_points,
     )
     scales = [scale_of(panel, in_model_time=in_model_time) for panel in panels]
     axes = [_value_axis(panel, scale) for panel, scale in zip(panels, scales, strict=True)]
+    captions: list[list[Caption]] = [[] for _ in panels]
+    if not isinstance(x, Parameter):
+        write = Formatter(x.clock, in_model_time)
+        captions = [captions_of(*each, pen, write) for each in zip(panels, scales, strict=True)]
+    heights = [*(int(text_width(y.title)) for y in axes), *map(height_of, captions)]
     canvas = Canvas(
         title,
         horizontal,
         headings=[panel.heading for panel in panels],
-        panel_height=max(panel_height(len(panels)), *(int(text_width(y.title)) for y in axes)),
+        panel_height=max(panel_height(len(panels)), *heights),
     )
     for number, (panel, scale, axis) in enumerate(zip(panels, scales, axes, strict=True)):
         canvas.set_axes(number, y=axis)
+        canvas.label(number, captions[number])
         for mark in pen.marks(panel, scale):
             canvas.add(replace(mark, panel=number))
-        for guide in (*_spans(panel, place, pen), *_limits(panel, place, scale)):
+        for guide in (*spans_of(panel, place, pen), *_limits(panel, place, scale)):
             canvas.annotate(replace(guide, panel=number))
     canvas.finding = finding
     canvas.notes[:0] = remarks
@@ -125,8 +141,11 @@ def _value_axis(panel: Panel, scale: Scale) -> Axis:
     title = textwrap.fill(
         title, max(_TITLE_CHARACTERS, len(title) * 2 // 3), break_on_hyphens=False
     )
+    axis = Axis(title, "log" if panel.is_log else "linear", unit=scale.symbol)
+    if axis.suffix and not panel.quantity:  # its ticks have the unit
+        axis = replace(axis, title="")
     if panel.is_log:
-        return Axis(title, "log")
+        return axis
     ends = (end for curve in panel.curves for end in (curve.y, *(curve.interval or ())))
     limits = [limit.value for limit in panel.limits]
     drawn = finite(*ends)
@@ -134,7 +153,7 @@ def _value_axis(panel: Panel, scale: Scale) -> Axis:
     # An automatic range ends just behind the curves, and would cut off a limit above them.
     top = 1.05 * highest * scale.factor if highest >= drawn.max(initial=0) and highest else None
     bottom = 0 if top and panel.from_zero and drawn.min(initial=0) >= 0 else None
-    return Axis(title, from_zero=panel.from_zero, range=(bottom, top))
+    return replace(axis, from_zero=panel.from_zero, range=(bottom, top))
 
 
 def _parameter_axis(x: Parameter, panels: Sequence[Panel]) -> tuple[Axis, Callable[[Data], Any]]:
@@ -159,7 +178,8 @@ def _have_room(values: Sequence[float], *, is_log: bool) -> bool:
     return all(gap * _AXIS_PIXELS >= width for gap, width in zip(room, needed, strict=True))
 
 
-def _spans(panel: Panel, place: Callable[[Data], Any], pen: Pen) -> Iterator[Guide]:
+def spans_of(panel: Panel, place: Callable[[Data], Any], pen: Pen) -> Iterator[Guide]:
+    """Yield a box or a line for each span of a panel."""
     for span in panel.spans:
         start, end = place([span.start, span.end])
         colour = pen.colours.get(span.group, span.colour) if span.group else span.colour

@@ -6,7 +6,7 @@ import html
 import re
 from typing import TYPE_CHECKING, Final
 
-from foundation_lab.charts.drawing.texts import SHARE_BEFORE, text_width
+from foundation_lab.charts.drawing.texts import SHARE_BEFORE, around, text_width
 from foundation_lab.charts.palette import BLACK, IN_DARK_THEME, WHITE
 from foundation_lab.telemetry.masking import shown_text
 from foundation_lab.units.formatting import truncated
@@ -19,14 +19,13 @@ if TYPE_CHECKING:
 PICTURE_WIDTH: Final = 900
 """The pixels of a picture, which is about the width of a notebook's cell."""
 
-_FILL_OPACITY: Final = 0.45
-"""The opacity of the area below a line, through which the grid and faults remain visible."""
+_HATCHING: Final = "mask:repeating-linear-gradient(135deg,#000 0 1.2px,#0000 0 4.24px)"
 
 _LINE_HEIGHT: Final = 1.25
 _BASELINE: Final = 0.95
 _PADDING: Final = 2
 
-_DASHES: Final = {"dash": "7 5", "dot": "1 4", "dashdot": "7 3 2 3"}
+_DASHES: Final = {"dash": "5 5", "dot": "1 4", "dashdot": "7 3 2 3"}
 _CIRCLE: Final = "M-5 0a5 5 0 1 0 0-.01z"
 _SYMBOL_SIZE: Final = 10
 _SYMBOLS: Final = {
@@ -84,16 +83,23 @@ def painted(paint: str, colour: str | None, opacity: float = 1) -> str:
     return attribute if opacity == 1 else f'{attribute} {paint}-opacity="{opacity:.3g}"'
 
 
-def stroke(
-    path: str, colour: str, width: float = 1, dash: Dash = "solid", *, is_filled: bool = False
-) -> str:
+def stroke(path: str, colour: str, width: float = 1, dash: Dash = "solid") -> str:
     """Return a line along a path. It keeps its width if the path is stretched."""
-    fill = painted("fill", colour if is_filled else None, _FILL_OPACITY)
     dashes = f' stroke-dasharray="{_DASHES[dash]}"' if dash != "solid" else ""
     return (
-        f'<path d="{path}" {fill} {painted("stroke", colour)} stroke-width="{width:g}"'
+        f'<path d="{path}" fill="none" {painted("stroke", colour)} stroke-width="{width:g}"'
         f'{dashes} vector-effect="non-scaling-stroke"/>'
     )
+
+
+def shading(path: str, colour: str, opacity: float) -> str:
+    """Return a translucent area, through which the grid and the faults remain visible."""
+    return f'<path d="{path}" {painted("fill", colour, opacity)}/>'
+
+
+def hatched(areas: str) -> str:
+    """Return areas with diagonal gaps, which keep their angle if the areas are stretched."""
+    return f'<g style="{_HATCHING}">{areas}</g>'
 
 
 def area(path: str, colour: str, outline: str | None = None, width: float = 1) -> str:
@@ -152,6 +158,7 @@ def text(
     colour: str = BLACK,
     background: str | None = None,
     outline: str | None = None,
+    bold: str = "",
 ) -> str:
     """Return a text that has one side and one edge at a position in pixels."""
     if not content:
@@ -168,8 +175,10 @@ def text(
     anchor = {"left": "start", "center": "middle", "right": "end"}[side]
     for number, line in enumerate(lines):
         baseline = top + size * (_LINE_HEIGHT * number + _BASELINE)
+        before, found, after = around(line, bold)
+        words = safe(before) + (found and f'<tspan font-weight="600">{safe(found)}</tspan>')
         drawn += (
             f'<text x="{x:.1f}" y="{baseline:.1f}" text-anchor="{anchor}" font-size="{size:g}" '
-            f"{painted('fill', colour)}>{safe(line)}</text>"
+            f"{painted('fill', colour)}>{words}{safe(after)}</text>"
         )
     return drawn

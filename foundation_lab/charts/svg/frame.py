@@ -105,11 +105,15 @@ class Frame:
     def _line(self, line: Line, xs: Numbers, ys: Numbers) -> str:
         runs = _runs(xs[0], ys[0])
         outlines = [np.stack([xs[0, run], ys[0, run]]) for run in runs]
+        is_steps = isinstance(line, Steps)
+        path = "".join(_path(x, y, is_steps=is_steps) for x, y in outlines)
+        drawn = self._stretched(elements.stroke(path, line.colour, line.width, line.dash))
         if line.is_filled:
-            outlines = [self._down_to_zero(*outline) for outline in outlines]
-        path = "".join(_path(x, y, is_steps=isinstance(line, Steps)) for x, y in outlines)
-        drawn = elements.stroke(path, line.colour, line.width, line.dash, is_filled=line.is_filled)
-        drawn = self._stretched(drawn) + self._intervals(line, xs, ys)
+            closed = (self._down_to_zero(*outline) for outline in outlines)
+            path = "".join(_path(x, y, is_steps=is_steps) for x, y in closed)
+            area = self._stretched(elements.shading(path, line.colour, line.opacity))
+            drawn = (elements.hatched(area) if line.is_hatched else area) + drawn
+        drawn += self._intervals(line, xs, ys)
         if line.marker is None:
             return drawn
         marked_ys = ys[0]
@@ -238,6 +242,7 @@ class Frame:
             colour=label.colour,
             background=label.background,
             outline=label.outline,
+            bold=label.bold,
         )
         return self._pinned(x, y, drawn)
 
@@ -280,8 +285,11 @@ def _runs(xs: Numbers, ys: Numbers) -> list[Numbers]:
 
 
 def _path(xs: Numbers, ys: Numbers, *, is_steps: bool = False) -> str:
-    (x, y), *others = zip(xs.tolist(), ys.tolist(), strict=True)
-    step = "H{:.1f}V{:.1f}" if is_steps else "L{:.1f} {:.1f}"
+    (x, y), *others = points = list(zip(xs.tolist(), ys.tolist(), strict=True))
+    step = "L{:.1f} {:.1f}"
+    if is_steps:  # a level that stays needs no corner
+        step = "H{:.1f}V{:.1f}"
+        others = [now for was, now in pairwise(points[:-1]) if now[1] != was[1]] + others[-1:]
     rest = "".join(step.format(*point) for point in others)
     return f"M{x:.1f} {y:.1f}{rest or 'h0'}"  # the round cap shows a single point
 

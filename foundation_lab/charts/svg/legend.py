@@ -39,8 +39,10 @@ class Key(NamedTuple):
 
 
 def keys_of(chart: Chart) -> list[Key]:
-    """Return the entries for marks and named boxes."""
-    keys = [key for mark in chart.marks if mark.in_legend for key in _keys(mark)]
+    """Return the entries for named boxes, and for the marks that no caption names."""
+    named = {caption.name for panel in chart.panels for caption in panel.captions}
+    listed = (mark for mark in chart.marks if mark.in_legend and mark.name not in named)
+    keys = [key for mark in listed for key in _keys(mark)]
     boxes = (guide for guide in chart.guides if isinstance(guide, Box) and guide.name)
     keys += [Key(swatch(box.colour, box.outline), box.name) for box in boxes]
     return list(dict.fromkeys(keys))
@@ -54,7 +56,8 @@ def swatch(colour: str, outline: str | None = None) -> str:
 def _keys(mark: Mark) -> list[Key]:
     match mark:
         case Line() if mark.is_filled:
-            shape = elements.stroke(_SQUARE, mark.colour, is_filled=True)
+            shape = elements.shading(_SQUARE, mark.colour, mark.opacity)
+            shape += elements.stroke(_SQUARE, mark.colour)
         case Line():
             path = f"M{-KEY_WIDTH / 2:g} 0h{KEY_WIDTH}"
             shape = elements.stroke(path, mark.colour, min(mark.width, _WIDEST_LINE), mark.dash)

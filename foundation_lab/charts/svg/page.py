@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Final, NamedTuple
 
+from foundation_lab.charts.drawing.captions import with_captions_drawn
 from foundation_lab.charts.drawing.chart import Chart, Panel
 from foundation_lab.charts.drawing.heading import (
     TITLE_LEFT,
@@ -11,8 +12,8 @@ from foundation_lab.charts.drawing.heading import (
     title_size,
     with_heading_wrapped,
 )
-from foundation_lab.charts.drawing.incidents import with_incidents_drawn
 from foundation_lab.charts.drawing.labels import fitted
+from foundation_lab.charts.drawing.ruler import with_ruler_drawn
 from foundation_lab.charts.drawing.scales import Tick
 from foundation_lab.charts.drawing.texts import text_height, text_width
 from foundation_lab.charts.palette import SOFT, WHITE
@@ -84,7 +85,7 @@ class Area(NamedTuple):
 
 def picture(chart: Chart) -> str:
     """Return a chart as an SVG document. It is dark where a dark colour scheme is preferred."""
-    chart = with_incidents_drawn(with_heading_wrapped(chart))
+    chart = as_in_picture(chart)
     plots = plots_of(chart)
     width = chart.width or elements.PICTURE_WIDTH
     whole = _area_of_panels(chart, plots, width)
@@ -105,6 +106,12 @@ def picture(chart: Chart) -> str:
         f'stroke-linecap="round" font-family="system-ui, sans-serif" '
         f'style="max-width:100%;height:auto">{"".join(parts)}</svg>'
     )
+
+
+def as_in_picture(chart: Chart) -> Chart:
+    """Return a chart in which all that a page lays out for itself has a fixed place."""
+    chart = with_captions_drawn(chart, [plot.y for plot in plots_of(chart)])
+    return with_ruler_drawn(with_heading_wrapped(chart))
 
 
 def _area_of_panels(chart: Chart, plots: list[Plot], width: float) -> Area:
@@ -138,12 +145,12 @@ def _panels(chart: Chart, plots: list[Plot], whole: Area) -> str:
     over_all = Frame(plots[0], whole.width, whole.height)
     guides = [guide for guide in [*headings_of(chart), *chart.guides] if guide.panel is None]
     behind = whole.clipped(over_all.boxes(guides))
-    in_front = whole.clipped(over_all.rules(guides)) + whole.filled(over_all.remarks(guides))
+    in_front = whole.filled(over_all.rules(guides)) + whole.filled(over_all.remarks(guides))
     return "".join([*axes, behind, *contents, *remarks, in_front])
 
 
 def _x_ticks(panel: Panel, plot: Plot) -> list[Tick]:
-    return plot.x.ticks(panel.x.most_ticks or _X_TICKS) if panel.x.is_visible else []
+    return plot.x.ticks(_X_TICKS) if panel.x.is_visible else []
 
 
 def _x_labels(panel: Panel, plot: Plot, area: Area) -> str:

@@ -1,16 +1,17 @@
-"""The successful requests over time, in a small chart for each setting."""
+"""The successful requests over time, in a low chart for each setting."""
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
 import numpy as np
 
 from foundation_lab.charts.drawing.timeline import Timeline
-from foundation_lab.charts.palette import GREEN
+from foundation_lab.charts.palette import BLACK
 from foundation_lab.charts.shapes.curves import Curve, Panel, Span
-from foundation_lab.charts.shapes.grid import Row, grid
 from foundation_lab.charts.shapes.scale import first
+from foundation_lab.charts.shapes.timeline import timeline
 from foundation_lab.experiments.cells import MOST_SETTINGS
 from foundation_lab.experiments.comparison.verdicts import TimeSeries
 from foundation_lab.units.clock import Clock
@@ -21,6 +22,7 @@ if TYPE_CHECKING:
     from foundation_lab.experiments.results import Results
 
 _TITLE: Final = "Successful requests per second"
+_HEIGHT: Final = 60
 
 
 def successes_over_time(results: Results) -> Chart | None:
@@ -46,15 +48,14 @@ def successes_over_time(results: Results) -> Chart | None:
     rows = []
     for label, of_seeds in series.items():
         spans = [Span(*fault) for fault in kept[label][0].faults]
-        curves = [_curve(of_seeds)]
-        panel = Panel(
-            "", PER_SECOND, curves, quantity="successful requests", spans=spans, floor=top
-        )
-        rows.append(Row(label, [panel]))
-    return grid(_TITLE, Timeline(Clock(), period), rows, notes=notes)
+        panel = Panel(label, PER_SECOND, [_curve(of_seeds)], quantity="successful requests")
+        rows.append(replace(panel, spans=spans, floor=top, height=_HEIGHT))
+    return timeline(_TITLE, Timeline(Clock(), period), rows, notes=notes)
 
 
 def _curve(of_seeds: list[TimeSeries]) -> Curve:
     low, median, high = np.quantile([each.throughput for each in of_seeds], [0, 0.5, 1], axis=0)
     band, windows = (low, high) if of_seeds[1:] else None, of_seeds[0]
-    return Curve("", windows.starts, median, ends=windows.ends, interval=band, colour=GREEN)
+    return Curve(
+        "", windows.starts, median, kind="steps", ends=windows.ends, interval=band, colour=BLACK
+    )

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import math
-from itertools import cycle
 from typing import TYPE_CHECKING, Final
 
 import polars as pl
@@ -16,7 +15,7 @@ from foundation_lab.charts.palette import (
     ORANGE,
     PURPLE,
     RED,
-    SERIES_COLOURS,
+    colours_of,
     translucent,
 )
 from foundation_lab.charts.shapes.heat_map import Cell, heat_table
@@ -87,7 +86,7 @@ def timeline(
     end = max(start + duration for start, duration in spans.select("start", "duration").rows())
     if math.isfinite(broken_at):
         end = max(end, broken_at)
-    colours = dict(zip(spans["state"].unique(maintain_order=True), cycle(SERIES_COLOURS)))
+    colours = dict.fromkeys(spans["state"], GREY) | colours_of(spans["state"])
     time = Timeline(Clock(), (timing.since, end))
     return lanes(_OF_SCHEDULE, time, spans, colours, finding=plain(finding), incidents=False)
 

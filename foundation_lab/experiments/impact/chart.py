@@ -4,16 +4,18 @@ from __future__ import annotations
 
 from collections import Counter
 from dataclasses import replace
+from itertools import islice
 from statistics import median_high
 from typing import TYPE_CHECKING, Final, Literal, NamedTuple, TypeAlias
 
 import numpy as np
 
 from foundation_lab.analytics.plots.windows import Windows, notes_on_bounds
+from foundation_lab.analytics.run_names import names_in
 from foundation_lab.charts.drawing.canvas import empty_chart
 from foundation_lab.charts.drawing.texts import LONGEST_TITLE, shortened, stream_words
 from foundation_lab.charts.drawing.timeline import Timeline
-from foundation_lab.charts.palette import BLACK, GREEN, ORANGE, PINK, RED, SKY
+from foundation_lab.charts.palette import BLACK, GREY, colours_of
 from foundation_lab.charts.shapes.curves import Curve, Panel
 from foundation_lab.charts.shapes.lines import MOST_PANELS, lines
 from foundation_lab.units.formatting import window_for
@@ -46,14 +48,11 @@ _HEADINGS: Final[dict[_Figure, tuple[str, str]]] = {
 }
 """The name and the unit of each metric."""
 
-_COLOURS_OF_FAULTS: Final = (ORANGE, GREEN, PINK, RED)
-"""One colour for each repeat without a single fault. More lines would hide each other."""
+_MOST_SINGLES: Final = 4
+"""The most repeats without a single fault. More lines would hide each other."""
 
 _APART: Final = 0.05
 """The share of a panel's height from which two lines can be told apart."""
-
-_WIDE: Final = 5
-"""The pixels of the line without faults, which thus shows on both sides of an equal run."""
 
 
 class _Panel(NamedTuple):
@@ -74,6 +73,7 @@ def impact_chart(impact: Impact) -> Chart:
     every = _panels(impact)
     panels = _those_that_fit(every)
     timeline = Timeline.of(impact.recording)
+    timeline.names = names_in(impact.recording, with_resources=False)
     sizes = [
         max(len(stream.pair.whole.after), len(stream.pair.whole.before)) for stream, _ in panels
     ]
@@ -81,8 +81,8 @@ def impact_chart(impact: Impact) -> Chart:
     grid, notes = windows.grid, [windows.note]
     if left_out := [panel for panel in every if not any(panel is shown for shown in panels)]:
         notes.append(f"not drawn: {', '.join(map(_heading, left_out))}")
-    if (shared := len(_acting_together(impact))) > len(_COLOURS_OF_FAULTS):
-        notes.append(f"single faults: the first {len(_COLOURS_OF_FAULTS)} of {shared:,}")
+    if (shared := len(_acting_together(impact))) > _MOST_SINGLES:
+        notes.append(f"single faults: the first {_MOST_SINGLES} of {shared:,}")
     measured = [grid.measure(_work(impact, panel), panel.figure) for panel in panels]
     drawn = [
         Panel(_heading(panel), _HEADINGS[panel.figure][1], _curves(figures, panel.figure, grid))
@@ -141,11 +141,13 @@ def _acting_together(impact: Impact) -> dict[str, dict[str, Items]]:
 
 def _work(impact: Impact, panel: _Panel) -> dict[tuple[str, str], Items]:
     """Return the work behind each line of a panel, by the line's name and colour."""
-    pair = panel.stream.pair.whole
-    work = {("without any fault", SKY): pair.before, ("the run", BLACK): pair.after}
-    for (name, kinds), colour in zip(
-        _acting_together(impact).items(), _COLOURS_OF_FAULTS, strict=False
-    ):
+    pair, names = panel.stream.pair.whole, names_in(impact.recording, with_resources=False)
+    own = names.colours.get(pair.group or "", BLACK)
+    work = {("without any fault", GREY): pair.before, ("the run", own): pair.after}
+    singles = dict(islice(_acting_together(impact).items(), _MOST_SINGLES))
+    free = colours_of([*names.colours, *singles])
+    for name, kinds in singles.items():
+        colour = free.get(name, GREY)
         if (items := kinds.get(pair.kind.name)) is not None:
             work[name, colour] = items if pair.group is None else items.of_group(pair.group)
     return work
@@ -156,11 +158,12 @@ def _curves(figures: Figures, metric: _Figure, grid: Grid) -> list[Curve]:
     rows = grid.by_stream(figures.drawn(metric))
     if metric in {"failed", "started"}:
         rows = rows / grid.lengths
+    starts, ends, is_bound = grid.edges[:-1], grid.edges[1:], bool(notes_on_bounds([figures]))
     usual, run, *singles = (
-        Curve(name, grid.middles, values, colour=colour, width=1.5)
+        Curve(name, starts, values, kind="steps", ends=ends, colour=colour, is_lower_bound=is_bound)
         for ((name, colour),), values in zip(figures.keys[:: len(grid)], rows, strict=True)
     )
-    curves = [replace(usual, width=_WIDE), run]
+    curves = [replace(usual, is_filled=True, opacity=0.22, width=1.25), replace(run, width=2)]
     for single in singles:
         curves += _where_visible(replace(single, dash="dash"), curves[1:])
     return curves

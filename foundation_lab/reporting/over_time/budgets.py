@@ -26,13 +26,14 @@ from foundation_lab.charts.drawing.chart import Chart
 from foundation_lab.charts.drawing.timeline import Timeline
 from foundation_lab.charts.shapes.curves import Curve, Limit, Panel
 from foundation_lab.charts.shapes.lines import lines
+from foundation_lab.charts.shapes.scale import Data, finite
 from foundation_lab.prose import plain
 from foundation_lab.recording.dataframes import is_frame, to_polars
 from foundation_lab.recording.objectives.declaring import Objective
 from foundation_lab.recording.objectives.stored import objectives_in
 from foundation_lab.recording.recording import Recording
 from foundation_lab.units.clock import clock_in
-from foundation_lab.units.formatting import count_text, number_text, unit_of
+from foundation_lab.units.formatting import count_text, number_text, share_text, unit_of
 from foundation_lab.units.values import SHARE
 
 _TITLE: Final = "Error budget"
@@ -66,7 +67,7 @@ def error_budget(budgets: Any) -> Chart:
     for name, rows in named.items():
         texts = [f"{number_text(failed)} failed," for failed in rows["failed"]]
         curves.append(
-            Curve(name if len(named) > 1 else "", rows["time"], rows["left"], texts=texts)
+            _left(name if len(named) > 1 else "", rows["time"], rows["left"], texts=texts)
         )
     end = max(rows["time"][-1] for rows in named.values())
     return _chart(Timeline(clock_in(unit_of(end), None, end)), curves)
@@ -85,7 +86,7 @@ def _of_run(run: Recording) -> Chart:
     for verdict, budget in budgets.items():
         times, bad_share = _bad_share_over_time(run, objectives[verdict])
         name = plain(label_of(verdict, run.clock))
-        curves.append(Curve(name, times, 1 - bad_share / budget.allowed, kind="steps", width=2))
+        curves.append(_left(name, times, 1 - bad_share / budget.allowed, kind="steps", width=2))
     worst, budget = max(budgets.items(), key=lambda each: each[1].bad / each[1].allowed)
     subject = subject_of(worst) + period_of(worst, run.clock)
     finding = f"{subject} used {used_text(budget.bad, budget)} of its error budget"
@@ -93,6 +94,12 @@ def _of_run(run: Recording) -> Chart:
     if others := len(objectives) - len(budgets):
         notes.append(f"not drawn: {count_text(others, 'objective')} without a budget or a verdict")
     return _chart(Timeline.of(run), curves, finding, notes)
+
+
+def _left(name: str, times: Data, left: Data, **options: Any) -> Curve:
+    """Return a budget's line, whose label says where it ends; its peak is always the start."""
+    note = ", ".join(f"{share_text(end)} left" for end in finite(left)[-1:].tolist())
+    return Curve(name, times, left, note=note, **options)
 
 
 def _chart(

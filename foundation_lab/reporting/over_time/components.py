@@ -12,6 +12,7 @@ from foundation_lab.analytics.overview.components import cache_tracks, with_valu
 from foundation_lab.analytics.overview.levels import Level, capacities
 from foundation_lab.analytics.plots.utilisation import utilisation
 from foundation_lab.analytics.plots.windows import Windows
+from foundation_lab.analytics.run_names import names_in
 from foundation_lab.analytics.usage.reading import Usage
 from foundation_lab.charts.drawing.canvas import empty_chart
 from foundation_lab.charts.drawing.chart import Chart
@@ -20,9 +21,7 @@ from foundation_lab.charts.drawing.timeline import Timeline
 from foundation_lab.charts.palette import (
     ALERT_COLOUR,
     BLACK,
-    BLUE,
     FAULT_COLOUR,
-    ORANGE,
     STATE_COLOURS,
 )
 from foundation_lab.charts.shapes.curves import Curve, Panel
@@ -77,9 +76,10 @@ def pools(recording: Recording, *, wall_clock: bool | None = None) -> Chart:
     resources, steps, limits = usage.history.resources, usage.history.steps, capacities(usage)
     places = {each.service: at for at, each in enumerate(resources) if each.kind == "pool"}
     shown, notes = _busiest(active, "pool_id", MAX_POOLS)
-    panels, area = [], {"width": 1, "is_filled": True}
+    panels, names = [], names_in(recording)
     for name, own in sorted(shown.items()):
-        curves = [_steps("in use", own["time"], own["level"], timeline, colour=BLUE, **area)]
+        area: dict[str, Any] = {"width": 1, "is_filled": True, "colour": names.colour(name)}
+        curves = [_steps("in use", own["time"], own["level"], timeline, **area)]
         if name in places:
             limit = limits[places[name]].lasting()
             curves.append(_steps("capacity", *limit, timeline, colour=BLACK, dash="dash"))
@@ -89,9 +89,8 @@ def pools(recording: Recording, *, wall_clock: bool | None = None) -> Chart:
             steps.time[is_own].clip(timeline.begin), steps.waiting[is_own]
         ).lasting()
         if (changes := np.diff(waiting, prepend=0) != 0).any():
-            curve = _steps(
-                "waiting", times[changes], waiting[changes], timeline, colour=ORANGE, **area
-            )
+            area |= {"is_hatched": True, "opacity": 0.9}
+            curve = _steps("waiting", times[changes], waiting[changes], timeline, **area)
             panels.append(Panel(f"waiting for {name}", COUNT, [curve]))
     return lines(title, timeline, panels, notes=notes)
 
@@ -127,6 +126,7 @@ def queue_depth(recording: Recording, *, wall_clock: bool | None = None) -> Char
             return others
         return empty_chart(title, "No message was published in this recording.")
     timeline = Timeline.of(recording, wall_clock=wall_clock)
+    timeline.names = names_in(recording, with_resources=False)
     rows = rows.with_columns(depth=pl.col("value").cum_sum().over("service_id").clip(0))
     shown, notes = _busiest(rows, "service_id", MAX_SERVICES)
     curves = [_steps(name, own["time"], own["depth"], timeline) for name, own in shown.items()]

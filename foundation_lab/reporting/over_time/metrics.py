@@ -17,7 +17,7 @@ from foundation_lab.charts.drawing.canvas import empty_chart
 from foundation_lab.charts.drawing.chart import Chart
 from foundation_lab.charts.drawing.texts import shortened
 from foundation_lab.charts.drawing.timeline import Timeline
-from foundation_lab.charts.palette import SERIES_COLOURS
+from foundation_lab.charts.shapes.curve_marks import MOST_LINES
 from foundation_lab.charts.shapes.curves import Curve, Panel
 from foundation_lab.charts.shapes.lines import lines
 from foundation_lab.charts.shapes.scale import finite
@@ -32,7 +32,7 @@ from foundation_lab.units.values import NUMBER, PER_SECOND
 if TYPE_CHECKING:
     from foundation_lab.telemetry.metrics import Metric
 
-MOST_SERIES: Final = len(SERIES_COLOURS)
+MOST_SERIES: Final = MOST_LINES
 """The largest number of lines in a chart."""
 
 MOST_METRICS: Final = 24

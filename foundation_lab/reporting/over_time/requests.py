@@ -5,22 +5,24 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import replace
 from datetime import timedelta
-from typing import Final
+from typing import Any, Final
 
 import numpy as np
 import polars as pl
 
 from foundation_lab.analytics.calls.recordings import Calls, as_recording
 from foundation_lab.analytics.plots.windows import Windows, notes_on_bounds
+from foundation_lab.analytics.run_names import names_in
 from foundation_lab.analytics.selection import selects
 from foundation_lab.analytics.streams.ledger import items_of
 from foundation_lab.charts.drawing.canvas import empty_chart
 from foundation_lab.charts.drawing.chart import Chart
-from foundation_lab.charts.drawing.incidents import faults_of
+from foundation_lab.charts.drawing.incidents import lanes_of, lanes_of_runs, placed
 from foundation_lab.charts.drawing.marks import Dash
 from foundation_lab.charts.drawing.texts import shortened
 from foundation_lab.charts.drawing.timeline import Timeline
-from foundation_lab.charts.palette import PERCENTILE_COLOURS, SERIES_COLOURS, outcome_style
+from foundation_lab.charts.palette import BLACK, outcome_style
+from foundation_lab.charts.shapes.curve_marks import MOST_LINES
 from foundation_lab.charts.shapes.curves import Panel
 from foundation_lab.charts.shapes.lines import lines
 from foundation_lab.errors import UnknownName
@@ -39,10 +41,10 @@ from foundation_lab.units.values import PER_SECOND, SECONDS
 MAX_CLIENTS: Final = 5
 """The largest number of clients whose latencies get a panel each."""
 
-MAX_RUNS: Final = len(SERIES_COLOURS)
-"""The largest number of runs in a figure: one per colour."""
+MAX_RUNS: Final = MOST_LINES
+"""The largest number of runs in a figure."""
 
-_PERCENTILE_DASHES: Final[dict[str, Dash]] = {"p50": "solid", "p95": "dash", "p99": "dot"}
+_PERCENTILE_DASHES: Final[dict[str, Dash]] = {"p50": "dot", "p95": "dash", "p99": "solid"}
 
 
 @selects(rows=("start", "end"))
@@ -99,10 +101,14 @@ def latency(
     windows = Windows(Timeline.of(recording, wall_clock=wall_clock), window)
     figures = windows.grid.measure(streams, *_PERCENTILE_DASHES)
     values = {name: windows.grid.by_stream(figures.drawn(name)) for name in _PERCENTILE_DASHES}
+    names, on_bounds = names_in(recording, with_resources=False), notes_on_bounds([figures])
     panels = []
     for place, heading in enumerate(streams):
+        only = heading or client or (requests.groups[0] if len(requests.groups) == 1 else "")
+        colour = names.colour(only) if names.has_key(only) else BLACK
+        style: dict[str, Any] = {"colour": colour, "is_lower_bound": bool(on_bounds)}
         curves = [
-            windows.curve(name, values[name][place], colour=PERCENTILE_COLOURS[name], dash=dash)
+            windows.curve(name, values[name][place], dash=dash, **style)
             for name, dash in _PERCENTILE_DASHES.items()
         ]
         panels.append(Panel(heading, SECONDS, curves, quantity="latency"))
@@ -110,7 +116,6 @@ def latency(
     notes = [f"percentiles of {which}, {windows.note}"]
     if client is None and "" in streams and len(requests.groups) > 1:
         notes.append(f"{len(requests.groups):,} clients together")
-    on_bounds = notes_on_bounds([figures])
     finding = _highest_p99(list(streams), values["p99"], windows, is_bound=bool(on_bounds))
     notes += on_bounds
     return lines(title, windows.timeline, panels, finding=finding, notes=notes, dated_by="start")
@@ -179,8 +184,8 @@ def comparison(
     """Plot throughput and latency over time, with one line per run.
 
     The upper panel shows the successes that ended in each window, per second, and the lower panel
-    the p99 latency of those that started in it. Each line stops where its run ends. The clock and
-    the fault bands are taken from the first run.
+    the p99 latency of those that started in it. Each line stops where its run ends. The clock is
+    that of the first run, and a fault that only some runs have names them.
 
     For variants and sweeps, `Results.view` also reports which change helped.
 
@@ -226,13 +231,14 @@ def comparison(
         measured.append(windows.grid.measure({name: requests[name]}, "throughput", "p99"))
         rates.append(windows.curve(str(name), measured[-1]["throughput"]))
         tails.append(windows.curve(str(name), measured[-1].drawn("p99")))
+        tails[-1] = replace(tails[-1], is_lower_bound=bool(notes_on_bounds(measured[-1:])))
     panels = [
         Panel("successful requests", PER_SECOND, rates),
         Panel("p99 latency of successful requests", SECONDS, tails),
     ]
-    faults, _ = faults_of(timeline)
-    notes = [f"{shared.note}; faults of the first run" if faults else shared.note]
-    chart = lines(title, timeline, panels, notes=[*notes, *notes_on_bounds(measured)])
+    chart = lines(title, timeline, panels, notes=[shared.note, *notes_on_bounds(measured)])
+    lanes = lanes_of_runs([(name, lanes_of(own)) for name, own in timelines.items()])
+    chart = replace(chart, lanes=placed(lanes, timeline))
     samples = {name: sample_text(each.facts) for name, each in recordings.items()}
     if len(set(samples.values())) == 1:  # the chart states the sample of the first run
         return chart

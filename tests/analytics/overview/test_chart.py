@@ -1,4 +1,4 @@
-"""The grid draws the series, limits and faults, and leaves out no stream."""
+"""The timeline draws the series, limits and faults, and leaves out no stream."""
 
 from itertools import pairwise
 from typing import NamedTuple
@@ -12,9 +12,13 @@ from bs4 import BeautifulSoup
 import foundation_lab as fl
 from foundation_lab import lab
 from foundation_lab.agents import AgentRegistry, Network
-from foundation_lab.analytics.overview.chart import MOST_ROWS
-from foundation_lab.charts.drawing.chart import Axis
-from foundation_lab.charts.drawing.marks import Band, Heat, Line, Points
+from foundation_lab.analytics.overview.chart import overlays, resources_chart
+from foundation_lab.analytics.overview.component_rows import MOST_ROWS
+from foundation_lab.analytics.overview.stream_charts import MOST_OVERLAYS
+from foundation_lab.analytics.run_names import names_in
+from foundation_lab.charts.drawing.chart import Panel
+from foundation_lab.charts.drawing.marks import Label, Line, Points, Rule
+from foundation_lab.charts.palette import GREY, RED
 from tests.analytics.overview.models import (
     depot_run,
     kiosk_run,
@@ -24,99 +28,170 @@ from tests.analytics.overview.models import (
 )
 
 
-class Cell(NamedTuple):
-    title: str
-    y: Axis
+class Row(NamedTuple):
+    panel: Panel
     marks: list
+    guides: list
+
+    @property
+    def lines(self):
+        return {each.name: each for each in self.marks if isinstance(each, Line)}
+
+    @property
+    def captions(self):
+        return [caption.text for caption in self.panel.captions]
+
+    def of(self, kind):
+        return [each for each in (*self.marks, *self.guides) if isinstance(each, kind)]
 
 
-def rows(overview):
-    chart, found = overview._chart(), {}
+def rows(shown):
+    """Return the rows of a chart by their headings. That of a strip follows a name."""
+    chart, found, name = shown if hasattr(shown, "panels") else shown._chart(), {}, ""
     for number, panel in enumerate(chart.panels):
-        own = [mark for mark in chart.marks if mark.panel == number]
-        found.setdefault(panel.row.replace("\xa0", " "), []).append(
-            Cell(panel.heading, panel.y, own)
+        name = panel.captions[0].name if panel.form == "strip" else name
+        own = (
+            [one for one in every if one.panel == number] for every in (chart.marks, chart.guides)
         )
+        found[f"{name} {panel.heading}" if panel.is_strip else panel.heading] = Row(panel, *own)
     return found
+
+
+def lanes(overview):
+    return {f"{lane.what} {lane.note}": lane.spans for lane in overview._chart().lanes}
 
 
 def heights(line, times):
     """Return the values of steps at some times, in the units of the frames."""
     factor = {"%": 100, "ms": 1000}.get(line.unit, 1)
-    return known(np.asarray(line.y)[np.searchsorted(line.x, times, "right") - 1] / factor)
+    drawn = np.asarray(line.y)[np.searchsorted(line.x, times, "right") - 1] / factor
+    return [None if np.isnan(each) else each for each in drawn]
 
 
-def marks(cell, kind, name=None):
-    return [each for each in cell.marks if isinstance(each, kind) and name in {None, each.name}]
+def shop(slow=(), count=2, factor=1, seed=1):
+    """Clients with a backend each. Those of the `slow` ones take `factor` times as long."""
+    sim = fl.Simulation(seed)
+    for n in range(count):
+        mean = 0.02 * (factor if n in slow else 1)
+        db = fl.Backend(sim, f"db{n}", concurrency=1, service_time=fl.exponential(mean=mean))
+        fl.Workload(sim, f"web{n}", fl.poisson(rate=5), db.request)
+    return sim
 
 
-def known(numbers):
-    return [None if np.isnan(each) else each for each in numbers]
+def shop_run(**settings):
+    return lab.run(shop(**settings), until=6)
 
 
-def test_rows_are_the_faults_the_streams_and_the_resources_in_a_fixed_order():
+def test_the_streams_share_a_chart_for_each_metric_above_the_resources():
     found = lab.overview(depot_run())
-    assert list(rows(found)) == [
-        "db errors (20–35 s)",
-        "printer slowdown (30–55 s)",
-        *found.frame["stream"],
-        *(f"{name} (resource)" for name in found.resources["resource"]),
+    charts = ["Error rate", "p99 latency", "p50 latency", "Load", "Mean in flight"]
+    assert list(rows(found))[:6] == [*charts, "Resources"]
+    assert all(set(rows(found)[name].lines) == set(found.frame["stream"]) for name in charts)
+
+
+@pytest.mark.parametrize(
+    ("row", "line", "name", "metric"),
+    [
+        ("Load", "orders", "orders", "arrivals"),
+        ("Error rate", "orders", "orders", "error_rate"),
+        ("p99 latency", "parcels", "parcels", "p99"),
+        ("p50 latency", "orders", "orders", "p50"),
+        ("Mean in flight", "orders", "orders", "in_flight"),
+        ("db busy", "db busy", "db", "utilisation"),
+    ],
+)
+def test_each_line_is_its_series_and_fits_its_axis(row, line, name, metric):
+    found = lab.overview(depot_run())
+    shown = rows(found)[row]
+    for offset in (0, 0.999):
+        drawn = heights(shown.lines[line], np.arange(60) + offset)
+        assert drawn == pytest.approx(values(found, name, metric))
+    low, high = shown.panel.y.range
+    assert low <= np.nanmin(shown.lines[line].y) <= np.nanmax(shown.lines[line].y) <= high
+
+
+def test_a_name_has_its_colour_in_every_chart_and_a_journey_is_dashed():
+    names, shown = names_in(depot_run()), rows(lab.overview(depot_run()))
+    for heading in ("Error rate", "p99 latency", "Load"):
+        for name, line in shown[heading].lines.items():
+            assert (line.colour, line.dash == "dash") == (names.colour(name), "(end" in name)
+    assert shown["db busy"].lines["db busy"].colour == names.colour("db") != GREY
+
+
+def test_a_line_is_labelled_with_its_peak_and_lines_at_zero_share_a_label():
+    found = lab.overview(depot_run())
+    errors = rows(found)["Error rate"]
+    peak = max(filter(None, values(found, "orders", "error_rate")))
+    healthy = found.frame.filter(failed=0).height
+    assert f"orders peak {100 * peak:.3g} %" in errors.captions
+    assert f"{healthy} others 0 %" in errors.captions
+    (highest,) = errors.of(Label)
+    assert highest.at.y == max(np.nanmax(line.y) for line in errors.lines.values())
+
+
+def test_a_constant_is_a_number():
+    shown = rows(lab.overview(shop_run()))
+    assert (shown["Error rate"].panel.remark, shown["Error rate"].marks) == ("0 % throughout", [])
+    assert "db0 capacity" not in shown
+    assert shown["db0 busy"].captions[0] == "db0 capacity 1"
+
+
+def test_a_level_with_a_gap_is_no_constant():
+    assert rows(lab.overview(kiosk_run()))["p99 latency"].lines
+    assert rows(lab.overview(kiosk_run(), start=10, end=14))["p99 latency"].panel.is_text
+
+
+def test_resources_share_their_scales_and_waiting_is_hatched():
+    shown = rows(lab.overview(shop_run(slow=[1], factor=8)))
+    assert shown["db0 wait"].panel.y.range == shown["db1 wait"].panel.y.range
+    hatched = [shown[f"db1 {word}"].marks[0].is_hatched for word in ("busy", "queue", "wait")]
+    assert hatched == [False, True, True]
+
+
+@pytest.mark.parametrize(("factor", "scale"), [(2, "linear"), (60, "log")])
+def test_latency_is_logarithmic_if_a_stream_would_lie_on_the_axis(factor, scale):
+    tail = rows(lab.overview(shop_run(slow=[1], factor=factor)))["p99 latency"].panel
+    assert (tail.y.scale, tail.remark) == (scale, "log scale" * (scale == "log"))
+
+
+def test_ticks_are_at_the_values_that_they_state():
+    y = rows(lab.overview(of_durations([0.3, 2.9], until=10), window=1))["p99 latency"].panel.y
+    assert list(zip(y.ticks, y.tick_labels, strict=True))[:3] == [
+        (0, "0"),
+        (0.5, "500 ms"),
+        (1, "1 s"),
     ]
 
 
-def test_each_line_is_its_series_and_fits_its_axis():
-    found = lab.overview(depot_run())
-    for name, row, columns in (
-        ("orders", "orders", [["arrivals"], ["error_rate"], ["p99", "p50"], ["in_flight"]]),
-        (
-            "db",
-            "db (resource)",
-            [["utilisation"], ["mean_wait"], ["mean_queue"], ["mean_capacity"]],
-        ),
-    ):
-        for cell, metrics in zip(rows(found)[row], columns, strict=True):
-            lines = [each for each in marks(cell, Line) if each.name != "limit"]
-            for line, metric in zip(lines, metrics, strict=True):
-                for offset in (0, 0.999):
-                    drawn = heights(line, np.arange(60) + offset)
-                    assert drawn == pytest.approx(values(found, name, metric))
-                assert (
-                    cell.y.range[0] < 0 <= np.nanmax(line.y) <= cell.y.ticks[-1] < cell.y.range[1]
-                )
-
-
-def test_a_limit_is_a_line_in_its_panel_unless_it_would_flatten_the_data():
+def test_a_limit_is_a_line_in_its_chart_unless_it_would_flatten_the_data():
     def limits(**objectives):
-        cells = rows(lab.overview(kiosk_run(**objectives)))["web"]
-        return [[(*each.x, each.y[0]) for each in marks(cell, Line, "limit")] for cell in cells]
+        shown = rows(lab.overview(kiosk_run(**objectives)))
+        return {name: rule.start.y for name, row in shown.items() for rule in row.of(Rule)}
 
     found = limits(at_most={"web.p95": 1.5}, at_least={"web.success": 0.75})
-    assert found == [[], [(0, 20, 25)], [(0, 20, 1.5)], []]
-    assert limits(at_most={"web.p95": 1.6}) == [[], [(0, 20, 5)], [], []]  # on lost work
-    latency = rows(lab.overview(kiosk_run(at_most={"web.p95": 1.6})))["web"][2]
-    assert latency.title.endswith("p95 ≤ 1.6 s")
+    assert found == {"Error rate": 25, "p99 latency": 1.5}
+    assert limits(at_most={"web.p95": 1.6}) == {"Error rate": 5}  # on lost work
+    assert limits(at_least={"till.utilisation": 0.5}) == {"till busy": 50}
+    latency = rows(lab.overview(kiosk_run(at_most={"web.p95": 1.6})))["p99 latency"]
+    assert latency.panel.remark == "p95 ≤ 1.6 s"
 
 
-def test_overlapping_faults_have_a_lane_each_and_shade_all_panels():
-    first, second, *others = rows(lab.overview(depot_run())).values()
-
-    def shaded(cell):
-        return [tuple(np.unique(band.x)) for band in marks(cell, Band)]
-
-    assert (shaded(first[0]), shaded(second[0])) == ([(20, 35)], [(30, 55)])
-    assert all(shaded(cell) == [(20, 35), (30, 55)] for cells in others for cell in cells)
+def test_overlapping_faults_have_a_lane_each():
+    assert lanes(lab.overview(depot_run())) == {
+        "db errors 20–35 s": ((20, 35),),
+        "printer slowdown 30–55 s": ((30, 55),),
+    }
 
 
 def test_a_fault_is_clipped_to_the_interval_and_is_absent_outside_it():
-    (band,) = marks(rows(lab.overview(kiosk_run(), start=12))["web"][0], Band)
-    assert (min(band.x), max(band.x)) == (12, 14)
+    assert lanes(lab.overview(kiosk_run(), start=12)) == {"till outage 10–14 s": ((12, 14),)}
     calm = lab.overview(kiosk_run(), start=15)
-    assert list(rows(calm)) == ["web", "till (resource)"]
-    assert "fault" not in str(calm).lower()
+    assert not lanes(calm)
+    assert "outage" not in str(calm)
 
 
 def test_a_fault_that_outlasts_the_run_is_given_no_end():
-    assert next(iter(rows(lab.overview(kiosk_run(until=12))))) == "till outage (from 10 s)"
+    assert list(lanes(lab.overview(kiosk_run(until=12)))) == ["till outage from 10 s"]
 
 
 @pytest.mark.parametrize("target", ["backend", "agent"])
@@ -124,29 +199,74 @@ def test_a_crash_lasts_until_its_target_is_back(target):
     sim = tenants()
     agent = AgentRegistry(sim, network=Network(sim)).register("x") if target == "agent" else None
     fl.inject(sim, agent or fl.Backend(sim, "x", service_time=1), fl.Crash(), when=fl.Once(at=3))
-    (name, cells), *_ = rows(lab.overview(lab.run(sim, until=10))).items()
-    assert (name, max(cells[0].marks[0].x)) == ("x crash (from 3 s)", 10)
+    assert lanes(lab.overview(lab.run(sim, until=10))) == {"x crash from 3 s": ((3, 10),)}
 
 
 def test_a_fault_of_only_one_run_names_that_run():
     found = lab.overview({"calm": lab.run(tenants, until=20), "rough": kiosk_run()})
-    assert next(iter(rows(found))) == "till outage (10–14 s) in rough"
+    assert list(lanes(found)) == ["till outage 10–14 s in rough"]
 
 
-def test_the_baseline_shows_around_an_identical_run():
-    load = rows(lab.overview({"a": kiosk_run(), "b": kiosk_run()}))["web"][0]
-    first, second = marks(load, Line)
-    assert (first.name, second.name) == ("a", "b")
-    assert first.width > 2 * second.width
-    assert first.colour != second.colour
+def test_a_recurring_fault_has_one_lane_with_its_times_or_their_count():
+    def lane(starts):
+        sim = fl.Simulation(1)
+        db = fl.Backend(sim, "db", service_time=0.1)
+        fl.Workload(sim, "web", fl.constant_rate(1), db.request)
+        for start in starts:
+            fl.inject(sim, db, fl.Outage(), when=fl.Window(start=start, duration=1))
+        ((name, spans),) = lanes(lab.overview(lab.run(sim, until=20))).items()
+        return name, len(spans)
+
+    assert lane([2, 5, 8]) == ("db outage 2–3 s, 5–6 s, 8–9 s", 3)
+    assert lane([2, 5, 8, 11]) == ("db outage 4 times in 2–12 s", 4)
 
 
-def test_a_panel_without_values_has_no_scale():
-    load, _, latency, _ = rows(lab.overview(kiosk_run(), start=10, end=14))["web"]
-    assert (load.y.is_labelled, latency.y.is_labelled) == (True, False)
+def test_a_warm_up_is_marked_and_has_no_lines():
+    found = lab.overview(lab.run(lambda seed: shop(seed=seed), until=6, warm_up=2))
+    assert lanes(found) == {"warm-up 0–2 s": ((0, 2),)}
+    load = rows(found)["Load"]
+    assert (load.panel.x.range, load.lines["web0"].x[0]) == ((0, 6), 2)
 
 
-def test_work_without_outcomes_has_no_panel_for_its_error_rate():
+def test_two_runs_overlay_what_differs_with_the_first_as_a_grey_area():
+    runs = {"before": shop_run(), "after": shop_run(slow=[1], factor=4)}
+    shown = rows(lab.overview(runs))
+    first = next(iter(shown))
+    before, after = shown[first].lines.values()
+    assert (first, before.name, after.name) == ("web1 p99 latency", "before", "after")
+    assert (before.colour, before.is_filled) == (GREY, True)
+    assert after.colour == names_in(*runs.values()).colour("web1")
+    assert (list(shown["Load"].lines), list(shown["web0 p99 latency"].lines)) == (
+        ["web0", "web1"],
+        ["web0"],
+    )
+    assert " → " in shown["db1 busy"].captions[1]
+
+
+def test_many_differences_keep_the_largest_and_count_the_others():
+    after = lab.run(shop(count=8, slow=[5], factor=9, seed=2), until=6)
+    shown = rows(lab.overview({"before": shop_run(count=8), "after": after}))
+    assert next(iter(shown)) == "web5 p99 latency"
+    assert list(shown)[MOST_OVERLAYS] == f"{8 * 4 - MOST_OVERLAYS} more charts"
+
+
+def test_many_runs_are_all_drawn_and_no_colour_is_used_twice():
+    runs = {f"×{n}": shop_run(count=1, slow=[0], factor=n) for n in range(1, 10)}
+    tail = rows(lab.overview(runs))["web0 p99 latency"]
+    assert set(tail.lines) == set(runs)
+    colours = [caption.colour for caption in tail.panel.captions if caption.colour != GREY]
+    assert len(colours) == len(set(colours) - {RED}) == 5
+    assert any(caption.name == "3 others" for caption in tail.panel.captions)
+
+
+def test_a_comparison_can_ask_for_some_changes_or_for_the_resources():
+    runs = lab.overview({"before": shop_run(), "after": shop_run(slow=[1], factor=4)})._runs
+    chart = overlays(runs, [("web1", "mean"), ("web1", "p99"), ("web0", "throughput")])
+    assert list(rows(chart)) == ["web1 p99 latency", "web0 throughput"]
+    assert not any(panel.form == "chart" for panel in resources_chart(runs).panels)
+
+
+def test_work_without_outcomes_has_no_chart_for_its_error_rate():
     def model(seed=1):
         env = simpy.Environment()
 
@@ -157,19 +277,18 @@ def test_work_without_outcomes_has_no_panel_for_its_error_rate():
             env.process(visit())
         return env
 
-    (cells,) = rows(lab.overview(lab.run(model, until=5))).values()
-    assert [cell.title for cell in cells] == ["load", "p99 and p50", "mean in flight"]
+    headings = list(rows(lab.overview(lab.run(model, until=5))))
+    assert headings == ["p99 duration", "p50 duration", "Load", "Mean in flight"]
 
 
-def test_windows_with_unfinished_work_are_marked():
-    found = lab.overview(of_durations([*[5] * 10], until=10.5), window=2)
-    (unfinished,) = marks(rows(found)["web"][2], Points)
-    assert list(unfinished.x) == [7, 9]
-    assert not marks(rows(lab.overview(kiosk_run()))["web"][2], Points)
+def test_windows_with_unfinished_work_are_marked_and_leave_the_peak_open():
+    tail = rows(lab.overview(of_durations([*[5] * 10], until=10.5), window=2))["p99 latency"]
+    assert list(tail.of(Points)[0].x) == [7, 9]
+    assert not rows(lab.overview(kiosk_run()))["p99 latency"].of(Points)
 
 
 def slowest_of(overview, stream):
-    tail, _ = (each for each in marks(rows(overview)[stream][2], Line) if each.name != "limit")
+    tail = rows(overview)["p99 latency"].lines[stream]
     return list(dict.fromkeys(filter(None, tail.requests)))
 
 
@@ -202,62 +321,41 @@ def test_a_dataframe_has_the_ids_of_its_slowest_requests():
     assert [each.id for each in slowest_of(found, found.frame["stream"][0])] == ["b", "c"]
 
 
-def test_a_heat_map_leads_to_the_slowest_requests_too():
-    run = lab.run(tenants, until=2, overrides={"count": 20})
-    (heat,) = marks(rows(lab.overview(run, window=1))["20 streams"][2], Heat)
-    ids = [request.id for request in heat.requests[3]]
+def test_of_many_streams_the_slowest_has_a_colour_and_all_lead_to_their_requests():
+    run = shop_run(count=12, slow=[7], factor=9)
+    found = lab.overview(run, window=3)
+    tail = rows(found)["p99 latency"]
+    assert [caption.name for caption in tail.panel.captions] == ["web7", "11 others"]
+    assert list(tail.lines)[-1] == "web7"  # in front
+    for name, line in tail.lines.items():
+        assert heights(line, [0, 3]) == pytest.approx(values(found, name, "p99"))
+    ids = [request.id for request in slowest_of(found, "web3")]
     own = run.requests.filter(run.requests["correlation_id"].is_in(ids))
-    assert own.select("client", own["start"].floor()).rows() == [("t03", 0), ("t03", 1)]
+    assert own.select("client", own["start"] // 3).rows() == [("web3", 0), ("web3", 1)]
 
 
-def test_only_the_numerous_kinds_become_heat_maps_and_these_have_the_faults():
-    sim = tenants(count=20)
-    db = fl.Backend(sim, "x", service_time=1)
-    fl.inject(sim, db, fl.Outage(), when=fl.Window(start=1, duration=0.5))
-    found = rows(lab.overview(lab.run(sim, until=2)))
-    assert list(found) == ["20 streams", "db (resource)", "x (resource)"]
-    assert found["20 streams"][0].y.tick_labels[1] == "t00"
-    for cell in found["20 streams"]:
-        (band,) = marks(cell, Band)
-        assert (min(band.x), max(band.x)) == (1, 1.5)
-        assert 0 < min(band.high) < max(band.high) < 1 == marks(cell, Heat)[0].y[0]
+def test_of_many_resources_only_the_longest_waits_have_a_strip():
+    shown = rows(lab.overview(lab.run(shop(count=MOST_ROWS + 3, slow=[25], factor=30), until=2)))
+    strips = [name for name, row in shown.items() if row.panel.is_strip]
+    assert (strips[0], len(strips)) == ("db25 busy", MOST_ROWS)
+    assert list(shown)[-1] == "3 more resources"
 
 
-@pytest.mark.parametrize("count", [10, 20])
+@pytest.mark.parametrize("count", [4, 20])
 def test_long_names_that_differ_only_at_the_end_stay_distinct(count):
     sim = fl.Simulation(1)
     for number in range(count):
         name = f"{'customer_facing_mobile_application_' * 4}{number:02}"
         fl.Workload(sim, name, fl.constant_rate(1), lambda: sim.sleep(0.1))
-    found = rows(lab.overview(lab.run(sim, until=3)))
-    labels = found["20 streams"][0].y.tick_labels if count == 20 else found
-    assert [label[-2:] for label in labels] == [f"{number:02}" for number in range(count)]
-
-
-@pytest.mark.parametrize("count", [MOST_ROWS - 1, MOST_ROWS, 100])
-def test_many_rows_become_heat_maps_that_leave_nothing_out(count):
-    found = lab.overview(lab.run(tenants, until=2, overrides={"count": count}), window=1)
-    first = next(iter(rows(found).values()))
-    names = found.frame["stream"].to_list()
-    if count < MOST_ROWS:
-        assert list(rows(found))[:-1] == names
-        return
-    assert list(first[0].y.tick_labels) == names
-    for cell, metric in zip(
-        first, ["arrivals", "error_rate", "p99", "p50", "in_flight"], strict=True
-    ):
-        (heat,) = marks(cell, Heat)
-        assert [known(row) for row in heat.cells] == [values(found, name, metric) for name in names]
-        assert (heat.lowest, list(heat.x)) == (0, [0, 1, 2])
-        assert heat.highest >= np.nanmax(heat.cells)
+    labels = rows(lab.overview(lab.run(sim, until=3)))["Load"].lines
+    assert sorted(label[-2:] for label in labels) == [f"{number:02}" for number in range(count)]
 
 
 def test_a_run_that_starts_late_or_ends_early_stays_in_its_windows():
-    whole = lab.run(tenants, until=4, overrides={"count": 20})
+    whole = shop_run(count=1)
     found = lab.overview({"part": whole.between(2, 3), "whole": whole}, window=1)
-    (heat,) = marks(rows(found)["20 streams"][2], Heat)
-    assert [each is not None for each in known(heat.cells[0])] == [False, False, True, False]
-    assert [each is not None for each in heat.requests[0]] == [False, False, True, False]
+    part = rows(found)["web0 load"].lines["part"]
+    assert (min(part.x), max(part.x)) == (2, 3)
 
 
 def test_the_figure_has_one_linked_time_axis_in_the_unit_of_the_run():
@@ -273,63 +371,27 @@ def test_the_figure_has_one_linked_time_axis_in_the_unit_of_the_run():
         env.process(visit())
         env.run()
     figure = lab.plot(lab.overview(runs[0]), title="Night")
-    first, *others = figure.select_xaxes()
-    assert (tuple(first.range), {axis.matches for axis in others}) == ((0, 10), {"x"})
-    assert max(figure.data[0].x) == 10
+    assert {tuple(axis.range) for axis in figure.select_xaxes()} == {(0, 10)}
+    assert len({axis.matches for axis in figure.select_xaxes()} - {None}) <= 1
     assert figure.layout.title.text == "Night"
 
 
-def test_the_picture_of_the_figure_has_times_below_all_panels_but_the_lanes():
-    picture = BeautifulSoup(lab.overview(kiosk_run()).plot().svg(), "html.parser")
-    counts = [len(axis.select("text")) for axis in picture.select(".x-axis")]
-    assert [count > 2 for count in counts] == [False] * 4 + [True] * 8
+def test_the_figure_its_picture_and_the_page_have_the_same_words():
+    found = lab.overview(depot_run())
+    figure = found.plot()
+    drawn = [
+        " ".join(each.text for each in figure.layout.annotations),
+        figure.svg(),
+        found._graphic().body,
+    ]
+    texts = [
+        BeautifulSoup(each.replace("<br>", " "), "html.parser").get_text(" ") for each in drawn
+    ]
+    expected = [*lanes(found), *(text for row in rows(found).values() for text in row.captions)]
+    for text in texts:
+        assert [each for each in expected if each not in " ".join(text.split())] == []
 
 
 def test_panels_of_the_figure_do_not_overlap():
-    panels = lab.overview(depot_run())._chart().panels
-    for place, one in enumerate(panels):
-        assert 0 <= one.across[0] < one.across[1] <= 1
-        assert 0 <= one.upward[0] < one.upward[1] <= 1
-        for other in panels[place + 1 :]:
-            assert one.across[1] < other.across[0] or other.upward[1] < one.upward[0]
-
-
-def test_a_recurring_fault_has_one_lane_with_its_times_or_their_count():
-    def lane(starts):
-        sim = fl.Simulation(1)
-        db = fl.Backend(sim, "db", service_time=0.1)
-        fl.Workload(sim, "web", fl.constant_rate(1), db.request)
-        for start in starts:
-            fl.inject(sim, db, fl.Outage(), when=fl.Window(start=start, duration=1))
-        (name, cells), *_ = rows(lab.overview(lab.run(sim, until=20))).items()
-        return name, len(np.unique(cells[0].marks[0].x)) // 2
-
-    assert lane([2, 5, 8]) == ("db outage (2–3 s, 5–6 s, 8–9 s)", 3)
-    assert lane([2, 5, 8, 11]) == ("db outage (4 times in 2–12 s)", 4)
-
-
-def test_a_lower_limit_is_a_line_too():
-    found = lab.overview(kiosk_run(at_least={"till.utilisation": 0.5}))
-    (line,) = marks(rows(found)["till (resource)"][0], Line, "limit")
-    assert list(line.y) == [50, 50]
-
-
-def test_ticks_are_at_the_values_that_they_state():
-    found = rows(lab.overview(of_durations([100], until=200)))
-    latency, utilisation = (
-        found["web"][2].y,
-        rows(lab.overview(kiosk_run()))["till (resource)"][0].y,
-    )
-    assert (latency.ticks, latency.tick_labels[1]) == ([0, 50, 100], "50 s")
-    assert (utilisation.ticks, utilisation.tick_labels) == ([0, 50, 100], ["0", "50 %", "100 %"])
-
-
-def test_the_figure_names_each_row_and_panel_and_its_time_axis():
-    found = lab.overview(kiosk_run(until=9))
-    layout = found.plot().layout
-    expected = [
-        text for name, cells in rows(found).items() for text in (name, *(c.title for c in cells))
-    ]
-    assert sorted(each.text for each in layout.annotations) == sorted(expected)
-    assert (layout.title.text, layout.xaxis8.title.text) == ("Overview", "virtual time (s)")
-    assert layout.xaxis8.nticks > 2
+    for upper, lower in pairwise(lab.overview(depot_run())._chart().panels):
+        assert 0 <= lower.upward[0] < lower.upward[1] < upper.upward[0] < upper.upward[1] <= 1

@@ -103,8 +103,8 @@ def with_outages(*starts):
 @pytest.mark.parametrize(("before", "after"), [((10, 25), (25,)), ((), (10, 25)), ((10, 25),) * 2])
 def test_faults_of_both_runs_are_bands(before, after):
     drawn = changes(lab.compare(with_outages(*before), with_outages(*after)))
-    assert [(fault.start, fault.end) for fault in drawn.faults] == [(10, 15), (25, 30)]
-    assert ("the runs have different faults" in drawn.notes) == (before != after)
+    assert {span for lane in drawn.lanes for span in lane.spans} == {(10, 15), (25, 30)}
+    assert all(bool(lane.runs) == (before != after) for lane in drawn.lanes)
 
 
 def test_the_metric_of_the_headline_has_the_first_panel():

@@ -37,7 +37,10 @@ def chart_of(name):
 def test_plot_over_time_has_the_axis_and_the_faults_of_the_run(name):
     chart = chart_of(name)
     assert (chart.panels[-1].x.title, chart.panels[-1].x.range) == ("virtual time (s)", (0, END))
-    assert chart.faults == [("error_rate", "payments", 30, 50), ("crash", "cy", 70, 100)]
+    assert [(lane.what, *lane.spans) for lane in chart.lanes] == [
+        ("payments errors", (30, 50)),
+        ("cy crash", (70, 100)),
+    ]
 
 
 def test_faults_have_their_dates_on_a_wall_clock():
@@ -46,21 +49,19 @@ def test_faults_have_their_dates_on_a_wall_clock():
         until=30,
         overrides=["start=2026-03-02T12:00:00+05:30", "faults[0].start=10"],
     )
-    (fault,) = plot(analytics.time_series(run.requests, 2)).faults
-    assert fault.start == np.datetime64("2026-03-02T12:00:10")
+    (fault,) = plot(analytics.time_series(run.requests, 2)).lanes
+    assert fault.spans[0][0] == np.datetime64("2026-03-02T12:00:10")
 
 
 def test_plot_of_a_short_period_keeps_its_own_range_and_the_faults_within_it():
     chart = plot(analytics.resource_usage(food_delivery(), window=1, start=40, end=60))
     assert chart.panels[-1].x.range == (40, 59)
-    assert chart.faults == [("error_rate", "payments", 40, 50)]
+    assert [(lane.times, lane.spans) for lane in chart.lanes] == [("30–50 s", ((40, 50),))]
 
 
 def test_runs_with_different_faults_have_no_bands():
     runs = {"whole": food_delivery(), "early": food_delivery().between(0, 20)}
-    assert not plot(
-        analytics.time_series({name: run.requests for name, run in runs.items()})
-    ).faults
+    assert not plot(analytics.time_series({name: run.requests for name, run in runs.items()})).lanes
 
 
 def test_short_span_late_in_a_run_has_distinct_labels():

@@ -18,7 +18,7 @@ from tests.reporting.worlds import incident
 
 
 def texts(svg):
-    return {each.text for each in ET.fromstring(svg).findall(".//{*}text")}
+    return {each.text for each in ET.fromstring(svg).findall(".//{*}*")}
 
 
 @pytest.mark.parametrize("name", [*CHARTS, "waterfall"])

@@ -12,7 +12,7 @@ from foundation_lab.reporting import charts
 from foundation_lab.reporting.over_time import requests
 from foundation_lab.reporting.over_time.in_report import CHARTS
 from tests.charts.svg.recorded import RECORDING
-from tests.reporting.drawn import InReport, Picture, assert_near, box
+from tests.reporting.drawn import InReport, Picture, assert_near, box, number
 from tests.reporting.pages import render
 from tests.reporting.worlds import checkout_under_outage
 
@@ -43,7 +43,7 @@ def test_alerts_stand_where_they_fire_and_end():
 
 
 def test_report_names_faults():
-    assert "fault on: db slowdown" in InReport(requests.latency(RECORDING)).legend
+    assert InReport(requests.latency(RECORDING)).ruler == ["db slowdown 2–5 s"]
 
 
 def test_heat_map_has_slow_calls_above_fast_ones_and_one_scale_for_all_groups():
@@ -82,6 +82,6 @@ def test_chart_added_by_the_recipe_is_right_everywhere(monkeypatch):
     )
     for drawn in (Picture(figure.svg()), InReport(section[1])):
         assert_near(sorted(drawn.markers("request")), expected, within=1e-5)
-        assert [each for each in drawn.labels("y") if "3" not in each] == ["0.01", "0.1", "1"]
+        assert [number(each) for each in drawn.labels("y") if "3" not in each] == [0.01, 0.1, 1]
         assert drawn.shapes("request") == []
         assert_near(drawn.faults(), [(2, 5)])

@@ -94,9 +94,10 @@ def test_line_has_a_gap_where_the_scale_has_no_value(draw, missing):
 
 def test_filled_line_is_shaded_down_to_0(draw):
     drawn = draw(chart_of(Line("m", [1, 4], [5, 8], RED, is_filled=True)))
-    ((paint, shape),) = drawn.painted_shapes("m")
+    (area, shape), (line, edge) = drawn.painted_shapes("m")
     assert_near(shape, [(1, 0), (1, 5), (4, 8), (4, 0)])
-    assert paint["fill"] == paint["stroke"] == RED
+    assert_near(edge, [(1, 5), (4, 8)])
+    assert area["fill"] == line["stroke"] == RED
     assert "0" in drawn.labels("y")
 
 

@@ -4,7 +4,7 @@ import pytest
 from bs4 import BeautifulSoup
 
 from foundation_lab import Simulation, lab
-from foundation_lab.charts.drawing.marks import Band, Line
+from foundation_lab.charts.drawing.marks import Band, Box, Steps
 from foundation_lab.experiments.comparison.time_series import successes_over_time
 from foundation_lab.telemetry import events as e
 from tests.experiments.comparison.by_hand import costs, rows_in
@@ -51,11 +51,11 @@ def test_view_of_a_function_shows_its_values_and_failed_runs():
 
 def test_chart_shows_the_highest_median_and_lowest_rate_of_the_seeds():
     chart = successes_over_time(sweep_here(outage, {"ends": [50]}, seeds=[0, 5, 20]))
-    (band,), (line,) = ([one for one in chart.marks if type(one) is kind] for kind in (Band, Line))
+    (band,), (line,) = ([one for one in chart.marks if type(one) is kind] for kind in (Band, Steps))
     expected = [[1] * start + [0] * (50 - start) + [1] * 10 for start in (40, 25, 20)]
-    for drawn, rates in zip((band.high, line.y, band.low), expected, strict=True):
+    for drawn, rates in zip((band.high[::2], line.y[:60], band.low[::2]), expected, strict=True):
         assert list(drawn) == pytest.approx(rates)
-    assert list(line.x) == pytest.approx([second + 0.5 for second in range(60)])
+    assert list(line.x[:61]) == pytest.approx(range(61))
 
 
 def test_page_names_the_changes_of_variants_and_shows_the_figures_of_single_runs(tmp_path):
@@ -66,8 +66,8 @@ def test_page_names_the_changes_of_variants_and_shows_the_figures_of_single_runs
     assert "horizon=2.0, error_rate=0.5" in text(view)
     assert "success rate in the last tenth" in text(view)
     assert all(p99.text(value) in text(view) for value in results.frame["p99"])
-    marks = successes_over_time(results).marks
-    assert [(min(one.x), max(one.x)) for one in marks if one.name == "outage"] == [(1, 2)] * 2
+    boxes = (one for one in successes_over_time(results).guides if isinstance(one, Box))
+    assert [(one.name, one.start.x, one.end.x) for one in boxes] == [("outage", 1, 2)] * 2
 
 
 def test_table_marks_every_difference():

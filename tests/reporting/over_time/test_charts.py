@@ -1,5 +1,6 @@
 """Content of the charts. Seed 7; `checkout_under_outage` uses seed 11."""
 
+import re
 from operator import itemgetter
 from typing import Any
 
@@ -67,7 +68,7 @@ def test_number_of_points_is_limited(with_all: Recording, name: str) -> None:
 @pytest.mark.parametrize("name", [name for name in CHARTS if name != "incidents"])
 def test_every_chart_over_time_shows_faults_and_alerts(with_all: Recording, name: str) -> None:
     figure = getattr(charts, name)(with_all, wall_clock=False)
-    bands = [(shape.x0, shape.x1) for shape in figure.layout.shapes]
+    bands = [(shape.x0, shape.x1) for shape in figure.select_shapes({"type": "rect"})]
     assert bands == [(900, 1500), (2400, 2760), (3300, 3600)]
     assert list(traces(figure)["alert fires"].x) == pytest.approx([990, 2500, 3400])
     assert list(traces(figure)["alert resolved"].x) == [1620, 2820]
@@ -221,21 +222,19 @@ def many_faults(number: int, *, every: float, length: float, same: bool) -> Reco
     return play(sorted(script, key=itemgetter(0)), until=number * every)
 
 
-def test_chart_shows_the_longest_of_many_faults() -> None:
-    figure = charts.latency(many_faults(300, every=1, length=0.9, same=False))
-    assert len(figure.layout.shapes) == MAX_BANDS
-    assert "the longest 240 of 300 faults" in figure.layout.title.subtitle.text
-    assert not figure.layout.annotations
+def test_many_faults_have_few_bands_and_one_name() -> None:
+    figure = charts.latency(many_faults(1_000, every=1, length=0.1, same=False))
+    assert len(figure.layout.shapes) <= MAX_BANDS
+    assert sum("1,000 times" in each.text for each in figure.layout.annotations) == 1
 
 
 def test_merged_fault_bands_cover_all_occurrences() -> None:
     apart = charts.latency(many_faults(100, every=1, length=0.5, same=True))
     assert len(apart.layout.shapes) == 100
     close = charts.latency(many_faults(2_000, every=1, length=0.5, same=True))
-    (band,) = close.layout.shapes
+    (band,) = close.select_shapes({"type": "rect"})
     end = close.layout.xaxis.range[1]
-    assert (band.x0, band.x1) == (0, pytest.approx(end * 1999.5 / 2000))
-    assert "2,000 faults, adjacent ones merged" in close.layout.title.subtitle.text
+    assert (band.x0, band.x1) == (0, end)
 
 
 def test_occurrences_of_a_fault_share_a_row() -> None:
@@ -252,7 +251,7 @@ def test_occurrences_of_a_fault_share_a_row() -> None:
 
 def test_all_text_for_plotly_is_escaped() -> None:
     figures = [
-        getattr(charts, name)(checkout_under_outage(odd="<b>&<i>")).to_plotly_json()
+        getattr(charts, name)(checkout_under_outage(odd="<u>&<i>")).to_plotly_json()
         for name in CHARTS
     ]
 
@@ -266,9 +265,9 @@ def test_all_text_for_plotly_is_escaped() -> None:
         return []
 
     shown = [s for figure in figures for s in strings(figure)]
-    risky = [s for s in shown if "<" in s.replace("<extra></extra>", "")]
+    risky = [s for s in shown if "<" in re.sub("</?(extra|b|br)>", "", s)]
     assert risky == []
-    assert any("&lt;b&gt;&amp;" in s for s in shown)
+    assert any("&lt;u&gt;&amp;" in s for s in shown)
 
 
 def test_long_names_are_truncated_before_escaping() -> None:
@@ -286,7 +285,7 @@ def test_faults_and_alerts_are_named_above_the_plot_without_overlap() -> None:
     changes = ["faults[0].start=5", "faults[1].start=39", "alerts[0].for=0"]
     recording = lab.run("failing_database", until=40, overrides=changes)
     figure = charts.throughput(recording, window="2s")
-    names = {note.text: note for note in figure.layout.annotations}
+    names = {re.search("<b>(.*)</b>", note.text)[1]: note for note in figure.layout.annotations}
     assert set(names) == {"db outage", "db slowdown", "errors_high", "breaker_open"}
     assert {(note.y, note.yanchor) for note in names.values()} == {(1, "bottom")}
     assert names["db outage"].yshift != names["errors_high"].yshift

@@ -6,6 +6,7 @@ import pytest
 
 from foundation_lab import lab
 from foundation_lab.reporting import charts
+from foundation_lab.reporting.over_time.requests import comparison
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.telemetry import events as e
 from tests.reporting.worlds import play
@@ -54,7 +55,7 @@ def test_comparison_rejects_no_runs_and_too_many_runs(number: int) -> None:
         charts.comparison({f"run {k}": FAST for k in range(number)})
 
 
-def test_faults_are_mentioned_only_if_some_are_drawn() -> None:
+def test_a_fault_names_the_run_that_has_it() -> None:
     faulty = lab.run("first_run", until=1, overrides={"faults": [OUTAGE]})
-    assert "faults" in charts.comparison({"a": faulty, "b": FAST}).layout.title.subtitle.text
-    assert "faults" not in charts.comparison({"a": FAST, "b": faulty}).layout.title.subtitle.text
+    (lane,) = comparison({"a": FAST, "b": faulty}).lanes
+    assert lane.runs == ("b",)

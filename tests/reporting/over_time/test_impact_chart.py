@@ -7,6 +7,8 @@ import pytest
 
 import foundation_lab as fl
 from foundation_lab import lab
+from foundation_lab.analytics.run_names import names_in
+from foundation_lab.charts.palette import GREY
 from foundation_lab.experiments.impact.chart import impact_chart
 from tests.food_delivery import food_delivery
 from tests.reporting.drawn import Picture, assert_near
@@ -41,16 +43,17 @@ def test_each_harm_to_each_stream_has_a_panel_and_the_title_is_the_headline():
 
 def test_drawn_failures_add_up_to_those_of_the_stream():
     drawn = Picture(of_food_delivery())
-    times, failures = np.transpose(drawn.shapes("the run")[0])
+    times, failures = np.transpose(drawn.shapes("the run")[-1])
     failed = food_delivery().requests.filter(client="orders", outcome="error")
-    assert failures.sum() * (times[1] - times[0]) == pytest.approx(len(failed), rel=0.03)
-    assert_near([height for _, height in drawn.shapes("without any fault")[0]], 0 * failures)
+    assert np.diff(times) @ failures[:-1] == pytest.approx(len(failed), rel=0.03)
+    assert_near(max(abs(height) for _, height in drawn.shapes("without any fault")[0]), 0)
     assert_near(drawn.faults(), [(30, 50), (70, 100)], within=0.2)
 
 
-def test_repeat_is_wider_than_the_run_that_may_lie_on_it():
-    lines = [(line.name, line.width) for line in of_food_delivery().marks if line.panel == 1]
-    assert lines == [("without any fault", 5), ("the run", 1.5)]
+def test_the_repeat_is_a_grey_area_below_the_run_in_its_stream_s_colour():
+    repeat, run = (line for line in of_food_delivery().marks if line.panel == 1)
+    assert (repeat.name, repeat.colour, repeat.is_filled) == ("without any fault", GREY, True)
+    assert (run.name, run.colour) == ("the run", names_in(food_delivery()).colour("orders"))
 
 
 @pytest.mark.parametrize(("outages", "single"), [(1, 0), (2, 2), (5, 4)])

@@ -66,7 +66,7 @@ def test_picture_has_the_figures_of_each_line(figure):
     source = Page(figure.html()).elements[1][1]["src"]
     picture = text_of(ET.fromstring(b64decode(source.partition(",")[2])))
     assert "last ≥595 ms, max ≥1 s" in picture
-    assert all(line.name in picture and line.figures in picture for line in figure.lines())
+    assert all(line.name in picture.lower() and line.figures in picture for line in figure.lines())
 
 
 def test_text_has_a_block_for_the_peak_of_every_four_windows(figure):

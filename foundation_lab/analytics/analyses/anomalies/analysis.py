@@ -344,7 +344,10 @@ def curve_of(subject: Tested, metric: str) -> Curve:
         low = low if np.any(seeds < 0) else low.clip(0)
         band = low, high.clip(max=1) if metric == ERROR_RATE else high
     panel = wording.subject_metric(subject.label, metric)
-    return Curve(panel, subject.variant.name, subject.unit_of(metric), middles(edges), values, band)
+    curve = Curve(
+        panel, subject.variant.name, subject.unit_of(metric), middles(edges), values, band
+    )
+    return curve._replace(subject=subject.label.name)
 
 
 def _arrivals(subjects: Sequence[Subject]) -> Numbers:

@@ -129,4 +129,5 @@ def _values(found: Finding, change: Change) -> dict[str, Any]:
 def _curve(found: Finding, variant: str) -> Curve:
     band = found.band(_CONFIDENCE) if len(found.seeds) > 1 else None
     times, values = found.windows.middles, found.windows.values
-    return Curve(wording.subject(found), variant, found.unit, times, values, band, found.fitted)
+    curve = Curve(wording.subject(found), variant, found.unit, times, values, band, found.fitted)
+    return curve._replace(subject=found.topic.name)
