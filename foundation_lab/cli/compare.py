@@ -184,7 +184,7 @@ def _metrics(results: Results) -> list[str]:
 
 
 def _print(results: Results, metrics: list[str], figure: str | None, *, as_json: bool) -> None:
-    from foundation_lab.experiments.comparison import tables
+    from foundation_lab.experiments.comparison.view import for_terminal
 
     if as_json:
         first = {r.setting.get("variant") or BASELINE_KEY: r.finished[0] for r in results.runs}
@@ -196,6 +196,6 @@ def _print(results: Results, metrics: list[str], figure: str | None, *, as_json:
             data["summary"] = results.summary(*metrics).to_dicts()
         print_json(data | trust_as_json(results))
         return
-    print_blocks(tables.for_terminal(results, metrics))
+    print_blocks(for_terminal(results, metrics))
     if figure is not None:
         show(f"figure  {figure}")

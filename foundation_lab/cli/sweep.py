@@ -156,7 +156,7 @@ def sweep(
     Prints each metric with its confidence interval, and marks statistically significant differences
     with *. Without --vary or --variant, the settings come from the scenario's sweep section.
     """
-    from foundation_lab.experiments.comparison import tables
+    from foundation_lab.experiments.comparison.view import for_terminal
     from foundation_lab.output.ownership import VIEW
     from foundation_lab.output.reservation import reserved
 
@@ -183,7 +183,7 @@ def sweep(
         frames = {"summary": results.summary().to_dicts(), "runs": results.frame.to_dicts()}
         print_json({**facts, "folder": str(options["out"]), **frames, **trust_as_json(results)})
     else:
-        print_blocks(tables.for_terminal(results))
+        print_blocks(for_terminal(results))
     if output is not None and not results.interrupted:
         say(f"note: Page saved to {write_comparison(results, output)}")
     finish(results, options["out"], problems)

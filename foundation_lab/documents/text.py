@@ -48,10 +48,7 @@ def for_stdout(text: str) -> str:
 
 def labelled(paragraph: Paragraph) -> str:
     """Return a paragraph with a word in place of the style that other formats give its role."""
-    text, label = paragraph.text, _LABELS.get(paragraph.role, "")
-    if not text or text.startswith(label.rstrip(": ")):  # a forecast's cautions have their own
-        return text
-    return label + text
+    return paragraph.text and _LABELS.get(paragraph.role, "") + paragraph.text
 
 
 def _joined(blocks: Sequence[Block], width: float) -> str:

@@ -9,8 +9,9 @@ from collections import defaultdict
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final
 
-from foundation_lab.documents.cells import Cell, Strong
+from foundation_lab.documents.cells import Cell, Changed
 from foundation_lab.documents.table import Column, Table
+from foundation_lab.prose import code
 from foundation_lab.recording.objectives import names
 from foundation_lab.units.values import NUMBER, PER_SECOND, SECONDS, SHARE, Formatter, OpenFigure
 
@@ -21,6 +22,7 @@ if TYPE_CHECKING:
 
     from foundation_lab.analytics.run_figures.metrics import Metric
     from foundation_lab.analytics.run_figures.outcome import Outcome
+    from foundation_lab.documents.cells import Tone
     from foundation_lab.documents.table import Units
 
 MOST_SETTINGS: Final = 24
@@ -62,12 +64,40 @@ class Value(Cell):
 
 
 @dataclass(frozen=True)
+class Rated(Cell):
+    """A value that differs from the baseline's, with a `verdict` such as ``better``.
+
+    A page shows its `movement` in the colour of its `tone`. Text has no colour, so it has the word.
+    """
+
+    value: Value
+    verdict: str
+    movement: str
+    tone: Tone | None
+
+    def text(self, write: Formatter, unit: str) -> str:
+        """Return the value and the verdict."""
+        value, words = self.value.text(write, unit), f" ({self.verdict})"
+        text = Changed("", value, "", self.tone, is_strong=True, remark=words)
+        text.mark, text.remark = self.movement, ""
+        return text
+
+    def parts(self) -> dict[str, Any]:
+        """Return the value and the verdict."""
+        return self.value.parts() | {"remark": f"({self.verdict})"}
+
+
+@dataclass(frozen=True)
 class Difference(Cell):
-    """The difference from the baseline in a row of `Results.summary`: ``+5 ms [2, 8] *``."""
+    """The difference from the baseline in a row of `Results.summary`: ``+5 ms [2, 8] ▲``.
+
+    Only a significant one has a `movement`.
+    """
 
     metric: Metric
     row: Mapping[str, Any]
-    is_marked: bool = False
+    movement: str = ""
+    tone: Tone | None = None
 
     def text(self, write: Formatter, unit: str) -> str:  # noqa: ARG002
         """Return the difference and its interval. One that nobody would notice is "about 0"."""
@@ -79,7 +109,7 @@ class Difference(Cell):
             ends = None, None
         if difference == 0 or not metric.is_negligible(difference, row["estimate"]):
             text = _with_interval(metric, difference, *ends, signed=True)
-            return Strong(f"{text} *") if self.is_marked else text
+            return Changed("", text, self.movement, self.tone, is_strong=bool(self.movement))
         if all(end is None or metric.is_negligible(end, row["estimate"]) for end in ends):
             return "about 0"
         return f"about 0 [{', '.join(metric.text(end, signed=True) for end in ends)}]"
@@ -104,6 +134,13 @@ class Range(Cell):
     def parts(self) -> dict[str, Any]:
         """Return the lower end."""
         return {"": self.low}
+
+
+def metric_words(metric: Metric) -> str:
+    """Return a metric as the subject of a sentence, such as "`web` p99 latency"."""
+    if whose := names.split(metric.name)[0] if metric.is_of_vocabulary else metric.whose:
+        return f"{code(whose)} {metric.title.removesuffix(f' of {whose}')}"
+    return code(metric.title) if metric.title == metric.name else metric.title
 
 
 def unit_of(metric: Metric) -> str:

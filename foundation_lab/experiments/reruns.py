@@ -74,7 +74,7 @@ def repeat(
                 by_setting[place][seed] = answer.found
             else:
                 refused.append((_run_text(results, place, seed), answer))
-    cautions = [results.shortfall.removesuffix(".")] if results.shortfall else []
+    cautions = [*results._on_interruption, *filter(None, [results.shortfall.removesuffix(".")])]
     if not answers:
         raise ValueError(f"The sweep has no completed runs to analyse. {results.shortfall}".strip())
     if refused:

@@ -76,11 +76,6 @@ def test_a_slope_suits_the_length_of_the_run(length, text):
     assert Formatter(Clock(None, length), in_model_time=True).slope(2, SECONDS) == "+2/unit"
 
 
-@pytest.mark.parametrize("caution", ["it is slow", "Caution: It is slow.", "Caution (n=2): Slow."])
-def test_caution_is_labelled_once(caution):
-    assert render(Card("", cautions=[caution]).blocks()).count("Caution") == 1
-
-
 @pytest.mark.parametrize(
     ("width", "lines"),
     [

@@ -122,7 +122,7 @@ def test_all_settings_get_a_seed_before_any_gets_the_next():
     )
     assert order[::2] == [(0, 1), (0, 2), (1, 1), (1, 2)]
     assert order[1::2] == [(1, 4), (2, 4), (3, 4), (4, 4)]
-    assert "4 runs of 2 settings" in repr(results)
+    assert "4 runs · 2 settings" in repr(results)
 
 
 def test_seeds_wrap_around_at_64_bits(tmp_path):
@@ -150,7 +150,7 @@ def test_text_of_a_model_cannot_control_the_terminal():
 
     assert r"ValueError: \x1b[2Jgone\u202e" in repr(sweep_here(model, {"x": [1]}, seeds=1))
     found = lab.find(lambda seed, x: 0, "x", ["\x1b[2J"], "value", at_most=1, workers=0)
-    assert repr(found).startswith(r"`x=\x1b[2J` is")
+    assert repr(found).splitlines()[1].startswith(r"`x=\x1b[2J` is")
 
 
 @pytest.mark.parametrize("nothing", [math.nan, None])

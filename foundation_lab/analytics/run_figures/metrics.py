@@ -103,6 +103,7 @@ class Metric(NamedTuple):
             its time unit. It changes only how the metric is shown.
         highest_rate: The highest value of such a rate, which chooses one unit for all its values.
         quantity: The word for the duration of its work, such as ``lifetime``.
+        wording: Its `title`, if that does not follow from its name.
     """
 
     name: str
@@ -117,6 +118,7 @@ class Metric(NamedTuple):
     declared_unit: str = ""
     highest_rate: float = 0.0
     quantity: str = LATENCY
+    wording: str = ""
 
     @property
     def title(self) -> str:
@@ -127,7 +129,7 @@ class Metric(NamedTuple):
         elif self.is_latency or (self.is_of_vocabulary and key not in _UNTITLED):
             what = vocabulary.title(key, self.quantity)
         else:
-            return self.name
+            return self.wording or self.name
         return f"{what} of {whose}" if whose else what
 
     @property

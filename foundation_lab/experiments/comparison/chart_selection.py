@@ -20,10 +20,10 @@ from foundation_lab.experiments.comparison.forest import Column, forest_chart
 from foundation_lab.experiments.comparison.parameters import parameters_of, varied
 from foundation_lab.experiments.comparison.plot import (
     curves_chart,
-    named,
     subject_of,
 )
 from foundation_lab.experiments.comparison.verdicts import findings, is_large
+from foundation_lab.experiments.display import marked_if_partial, named
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -59,7 +59,7 @@ def chart_of(results: Results, names: Sequence[str], options: Options) -> Chart:
             raise UnknownName.among("parameter or metric of the plot", name, known)
 
     chart = chart_of_columns(results, columns, options, draws_all=bool(names or results.chosen))
-    if chart.marks and not results.shortfall:
+    if chart.marks and not (results.shortfall or results.interrupted):
         return replace(chart, finding=as_title(main_finding(results, columns)))
     return chart
 
@@ -73,18 +73,19 @@ def chart_of_columns(
     most = COLUMNS if is_forest else _MOST_CURVE_PANELS
     shown = list(columns) if draws_all else _most_telling(columns)[:most]
     metrics = [column.metric for column in shown]
-    title = named(results, subject_of(metrics, parameters_of(results.runs)))
+    title = named(results.name, subject_of(metrics, parameters_of(results.runs)))
     if results.shortfall:
         title = f"Only {completed_runs(results)} · {title}"
     if not shown:
-        return empty_chart(title, results.shortfall or "No runs completed.")
-
-    if is_forest:
-        chart = forest_chart(results, list(map(Column.against_baseline, shown)), title, options)
+        chart = empty_chart(title, results.shortfall or "No runs completed.")
+    elif is_forest:
+        judged = [Column.against_baseline(column, results) for column in shown]
+        chart = forest_chart(results, judged, title, options)
     else:
         chart = curves_chart(results, metrics, title, options)
     others = [column for column in columns if column.metric not in metrics]
-    return replace(chart, notes=(*chart.notes, *_notes_on(others)))
+    chart = replace(chart, notes=(*chart.notes, *_notes_on(others)))
+    return marked_if_partial(chart, is_interrupted=results.interrupted)
 
 
 def _suits_a_forest(results: Results, options: Options) -> bool:
@@ -124,15 +125,15 @@ def _is_constant(column: Judged) -> bool:
 def _notes_on(others: Sequence[Judged]) -> list[str]:
     """Return which metrics have no panel, and whether they differ."""
     notes = []
-    if differing := [column.title for column in others if column.differs]:
+    if differing := [column.metric.title for column in others if column.differs]:
         notes.append(f"also different: {listed(differing)}")
     alike = []
     for column in others:
         lowest = column.rows[0]["lowest"]
         if column.metric.name in _OF_MAIN_WORK and _is_constant(column) and lowest is not None:
-            notes.append(f"{column.title} always {column.metric.text(lowest)}")
+            notes.append(f"{column.metric.title} always {column.metric.text(lowest)}")
         elif any(column.verdicts) and not column.differs:
-            alike.append(column.title)
+            alike.append(column.metric.title)
     if alike:
         which = listed(alike) if len(alike) <= _MOST_NAMED else f"{len(alike)} other metrics"
         notes.append(f"no clear difference in {which}")

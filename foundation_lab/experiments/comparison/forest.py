@@ -9,7 +9,7 @@ from foundation_lab.charts.palette import BLACK, BLUE, GREEN, GREY, ORANGE, RED
 from foundation_lab.charts.shapes import dots
 from foundation_lab.experiments.comparison.parameters import parameters_of
 from foundation_lab.experiments.comparison.plot import Estimates, notes_on_runs
-from foundation_lab.experiments.comparison.verdicts import NEEDS_SEEDS, needs_seeds
+from foundation_lab.experiments.comparison.verdicts import marks_in
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -30,8 +30,11 @@ _STYLES: Final[dict[str | None, Style]] = {
     "worse": ("worse", RED, "x"),
     "higher": ("higher", BLUE, "triangle-right"),
     "lower": ("lower", BLUE, "triangle-left"),
-    NEEDS_SEEDS: (NEEDS_SEEDS, ORANGE, "circle-open"),
-    "same": ("no clear difference", GREY, "circle"),
+    **{
+        f"possibly {verdict}": (f"possibly {verdict}", ORANGE, "circle-open")
+        for verdict in ("better", "worse", "higher", "lower")
+    },
+    "": ("no clear difference", GREY, "circle"),
 }
 
 
@@ -43,10 +46,9 @@ class Column(NamedTuple):
     styles: Mapping[str | None, Style]
 
     @classmethod
-    def against_baseline(cls, judged: Judged) -> Column:
+    def against_baseline(cls, judged: Judged, results: Results) -> Column:
         """Return the column that compares each setting with the first."""
-        others = (_verdict(judged, row) for row in range(1, len(judged.rows)))
-        return cls(judged.metric, [None, *others], _STYLES)
+        return cls(judged.metric, [None, *marks_in(judged, results)[1:]], _STYLES)
 
 
 def forest_chart(
@@ -66,10 +68,6 @@ def _names_of_rows(results: Results, options: Options) -> list[str]:
         if label := options.label(parameter.name):
             names = [name.replace(f"{parameter.short_name}=", f"{label}=", 1) for name in names]
     return names
-
-
-def _verdict(column: Judged, place: int) -> str:
-    return NEEDS_SEEDS if needs_seeds(column, place) else column.verdicts[place] or "same"
 
 
 def _column(column: Column, panel: Estimates) -> dots.Column:

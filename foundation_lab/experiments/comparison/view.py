@@ -1,47 +1,97 @@
-"""The result of `Results.view`, which is also the report on a sweep."""
+"""How a sweep is shown: in a notebook, in a terminal, as `Results.view` and as a report."""
 
+# ruff: noqa: PLC0415  (charts are slow to load, and only a browser needs them)
 from __future__ import annotations
 
-import json
 from dataclasses import replace
 from functools import cached_property, partial
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Final
 
-from foundation_lab.analytics.plots.objectives import objective_chart
+from foundation_lab.analytics.objectives.display import shown_places
 from foundation_lab.documents.blocks import Figure, Paragraph, Role, Section
-from foundation_lab.documents.files import Document, write
 from foundation_lab.documents.result import Result
-from foundation_lab.documents.table import Table
 from foundation_lab.experiments.comparison import tables
-from foundation_lab.experiments.comparison.chart_selection import chart_of_columns
-from foundation_lab.experiments.comparison.conclusion import cards_of, is_trouble
+from foundation_lab.experiments.comparison.conclusion import (
+    MOST_COLUMNS,
+    card_of,
+    listed,
+    tabulated,
+)
 from foundation_lab.experiments.comparison.grid import grid_of
 from foundation_lab.experiments.comparison.parameters import varied
-from foundation_lab.experiments.comparison.plot import Options
-from foundation_lab.experiments.comparison.sliders import MOST_SETTINGS, sliders
-from foundation_lab.experiments.comparison.time_series import successes_over_time
-from foundation_lab.experiments.comparison.verdicts import by_stream, judge
+from foundation_lab.experiments.comparison.verdicts import by_stream, findings, judge
+from foundation_lab.experiments.display import in_document, named
 from foundation_lab.experiments.settings import VARIANT
 from foundation_lab.output.links import LinkedPath
 from foundation_lab.output.ownership import VIEW
 from foundation_lab.output.reservation import reserved
-from foundation_lab.prose import code
-from foundation_lab.units.values import TEXT
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping, Sequence
+    from collections.abc import Iterator, Sequence
     from pathlib import Path
 
     import polars as pl
 
     from foundation_lab.charts.drawing.chart import Chart
+    from foundation_lab.charts.page.graphic import Graphic
     from foundation_lab.documents.blocks import Block
     from foundation_lab.documents.card import Card
-    from foundation_lab.experiments.results import Results, Runs
+    from foundation_lab.experiments.comparison.grid import Grid
+    from foundation_lab.experiments.comparison.verdicts import Judged
+    from foundation_lab.experiments.results import Results
     from foundation_lab.output.reservation import Output
+
+MOST_SLIDER_SETTINGS: Final = 400
+"""The settings of a grid with sliders; each takes about two kilobytes."""
 
 _SMALL_GRID: Final = 12
 """The settings of a grid that are also drawn one by one, which then fill about one screen."""
+
+
+def blocks_of(
+    results: Results,
+    card: Card,
+    columns: Sequence[Judged],
+    charts: Sequence[Block] = (),
+    *,
+    names: Sequence[str] = (),
+    can_fold: bool = True,
+) -> list[Block]:
+    """Return a sweep in the order of every result. The last block has all its estimates.
+
+    Args:
+        results: The sweep.
+        card: Its verdict.
+        columns: The metrics that the verdict is about.
+        charts: What follows the key figures.
+        names: The metrics of the last block, if not the usual ones.
+        can_fold: Whether the reader can unfold that block.
+    """
+    # It stays open if it alone has a requested metric, or the range of a forecast.
+    lacks_metric = bool(results.chosen) and len(results.metrics()) > MOST_COLUMNS
+    is_folded = can_fold and not (results.trusts or lacks_metric)
+    with_intervals = is_folded and bool(results.chosen) and tables.is_tested(results)
+    shown = tabulated(results, columns)
+    *opening, method = card.blocks(*charts)
+    return [
+        *opening,
+        tables.settings_table(results, shown, with_intervals=with_intervals),
+        tables.variants_table(results),
+        method,
+        Section(
+            "All metrics, with confidence intervals" * is_folded,
+            tables.details_of(results, names),
+            anchor="metrics",
+            is_folded=is_folded,
+        ),
+    ]
+
+
+def for_terminal(results: Results, names: Sequence[str] = ()) -> list[Block]:
+    """Return a sweep with all its estimates, and with remedies for the command line."""
+    columns = findings(results, names)
+    card = card_of(results, columns, cli=True)
+    return blocks_of(results, card, columns, names=names, can_fold=False)
 
 
 class SweepView(Result):
@@ -88,121 +138,82 @@ class SweepView(Result):
         return LinkedPath(output.path)
 
     def _write(self, output: Output) -> None:
+        from foundation_lab.documents.files import Document, write
+
         write(Document(self._title, self._report()), output, generator="foundation-lab view")
 
     @cached_property
-    def _cards(self) -> list[Card]:
-        return cards_of(self._results, self._main)
-
-    @property
     def _card(self) -> Card:
-        return self._cards[0]
+        return card_of(self._results, self._main)
 
     @property
     def _title(self) -> str:
-        if self._has_parameters:
-            return self._plot.title
-        name = self._results.name
-        return f"{name}: which change helped?" if varied(self._results.runs) else name
+        names = [each.short_name for each in varied(self._results.runs)]
+        if names == [VARIANT]:
+            return named(self._results.name, "which change helped?")
+        return named(self._results.name, f"sweep of {listed(names)}" if names else "sweep")
 
     def _chart(self) -> Chart:
-        return self._plot
+        from foundation_lab.experiments.comparison.chart_selection import chart_of_columns
+        from foundation_lab.experiments.comparison.plot import Options
 
-    def _blocks(self) -> list[Block]:
-        figures = self._figures(with_plot=not self._is_large_grid)
-        is_folded = not tables.are_details_essential(self._results)
-        return [
-            self._verdict(""),
-            *figures,
-            replace(self._details("intervals"), is_folded=is_folded),
-        ]
-
-    def _report(self) -> list[Section]:
-        sections, details = [self._verdict("Verdict")], self._details("settings")
-        if (objectives := self._results._objectives).targets:
-            chart = Figure(partial(objective_chart, objectives, is_whole=True))
-            sections.append(Section("", [chart], anchor="objectives"))
-        if not tables.are_details_essential(self._results):
-            details = Section("Appendix", [details], anchor="appendix", is_folded=True)
-        return [*sections, *self._figures(with_plot=True), details]
-
-    @cached_property
-    def _plot(self) -> Chart:
         draws_all = bool(self._names or self._results.chosen)
         return chart_of_columns(self._results, self._main, Options(), draws_all=draws_all)
 
-    @property
-    def _has_parameters(self) -> bool:
-        return any(each.name != VARIANT for each in varied(self._results.runs))
+    def _blocks(self) -> list[Block]:
+        charts = list(self._charts())
+        return blocks_of(self._results, self._card, self._main, charts, names=self._tabulated)
 
-    @property
-    def _is_large_grid(self) -> bool:
-        return self._grid is not None and _SMALL_GRID < len(self._results.runs) <= MOST_SETTINGS
+    def _report(self) -> list[Section]:
+        *blocks, details = self._blocks()
+        if isinstance(details, Section) and details.is_folded:  # paper cannot unfold it otherwise
+            opened = replace(details, title="", is_folded=False)
+            appendix = Section("Appendix", [opened], anchor="appendix", is_folded=True)
+            return [Section("", blocks, anchor="answer"), appendix]
+        return [Section("", blocks, anchor="answer"), Section("", [details])]
 
-    def _verdict(self, title: str) -> Section:
-        blocks, is_bad = tables.blocks_of(self._cards), is_trouble(self._results, self._main)
-        return Section(title, blocks, anchor="answer", tone="bad" if is_bad else "neutral")
-
-    def _figures(self, *, with_plot: bool) -> Iterator[Section]:
+    def _charts(self) -> Iterator[Section]:
         """Yield the charts and the sliders. Each has a section, which a printer keeps whole."""
         results, grid = self._results, self._grid
-        yield Section("", [_variants(results)], anchor="variants")
-        if with_plot and self._has_parameters:
-            plot = Figure(lambda: self._plot if self._plot.marks else None)
-            yield Section("", [plot], anchor="plot")
+        if len(results.runs) > 1:
+            yield Section("", [Figure(self._estimates)], anchor="plot")
         if grid is not None:
-            controls: Block = Figure(partial(sliders, grid, results, self._columns))
-            if len(results.runs) > MOST_SETTINGS:
-                controls = Paragraph(
-                    [f"sliders need at most {MOST_SETTINGS} settings"], Role.FOOTER
-                )
-            yield Section("", [controls], anchor="sliders")
+            controls: Block = Figure(partial(self._sliders, grid))
+            if len(results.runs) > MOST_SLIDER_SETTINGS:
+                limit = f"sliders need at most {MOST_SLIDER_SETTINGS} settings"
+                controls = Paragraph([limit], Role.FOOTER)
+            yield Section("Choose a setting", [controls], anchor="sliders")
+        if results._objectives.targets:
+            yield Section("", [Figure(self._objectives)], anchor="objectives")
         if grid is None or len(results.runs) <= _SMALL_GRID:
-            over_time = Figure(partial(successes_over_time, results))
-            yield Section("", [over_time], anchor="over-time")
+            yield Section("", [Figure(self._over_time)], anchor="over-time")
 
-    def _details(self, sheet: str) -> Section:
-        fixed = Paragraph([_on_fixed_arguments(self._results)], Role.FOOTER)
-        blocks = [*tables.details_of(self._results, self._tabulated, sheet), fixed]
-        return Section(tables.ALL_METRICS, blocks, anchor="metrics")
+    def _sliders(self, grid: Grid) -> Graphic:
+        from foundation_lab.experiments.comparison.sliders import sliders
 
+        return sliders(grid, self._results, self._columns)
 
-def _variants(results: Results) -> Table:
-    """Return what each variant changes, which its name does not say."""
-    baseline = _scenario(results.runs[0])
-    rows = {
-        runs.setting[VARIANT]: ", ".join(_changes(baseline, _scenario(runs)))
-        for runs in reversed(results.runs)  # a variant's first setting is closest to the baseline
-        if runs.setting.get(VARIANT)
-    }
-    changed = [row for row in reversed(rows.items()) if row[1]]
-    return Table.of({"variant": TEXT, "changes": None}, changed, name="variants")
+    def _estimates(self) -> Chart | Graphic | None:
+        chart = in_document(self._chart(), self._results.name)
+        return self._following(chart, range(len(self._results.runs)))
 
+    def _objectives(self) -> Chart | Graphic | None:
+        from foundation_lab.analytics.plots.objectives import objective_chart
+        from foundation_lab.charts.shapes.dots import MOST_LABELLED_ROWS
 
-def _scenario(runs: Runs) -> Any:
-    return json.loads(getattr(runs.model, "json", None) or "{}")
+        table = self._results._objectives
+        chart = in_document(objective_chart(table, is_whole=True), self._results.name)
+        return self._following(chart, shown_places(table, MOST_LABELLED_ROWS))
 
+    def _over_time(self) -> Chart | Graphic | None:
+        from foundation_lab.experiments.comparison.time_series import successes_over_time
 
-def _changes(old: Mapping[str, Any], new: Mapping[str, Any]) -> Iterator[str]:
-    """Yield the keys of a scenario that differ, with their new values if these are simple."""
-    for key, value in new.items():
-        before = old.get(key)
-        if value == before:
-            continue
-        if isinstance(value, dict) and isinstance(before, dict):
-            yield from _changes(before, value)
-        elif isinstance(value, dict) and "kind" in value:
-            yield f"{key}={value['kind']}"
-        elif isinstance(value, dict | list):
-            yield key
-        else:
-            yield f"{key}={json.dumps(value)}"
+        return self._following(successes_over_time(self._results))
 
+    def _following(self, chart: Chart | None, rows: Sequence[int] = ()) -> Chart | Graphic | None:
+        """Return a chart that follows the sliders, if there are any."""
+        from foundation_lab.experiments.comparison.sliders import following
 
-def _on_fixed_arguments(results: Results) -> str:
-    """Return a clause on the arguments of a model function that no setting changes."""
-    call = results.runs[0].call
-    names = {name for runs in results.runs for name in runs.setting}
-    arguments = call.arguments.items() if call else ()
-    fixed = [code(f"{name}={text}") for name, text in arguments if name not in names]
-    return f"all runs have {', '.join(fixed)}" if fixed else ""
+        if chart is None or self._grid is None or len(self._results.runs) > MOST_SLIDER_SETTINGS:
+            return chart
+        return following(chart, self._grid, self._results.labels, rows)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast
@@ -9,6 +10,8 @@ from weakref import WeakKeyDictionary
 
 from foundation_lab._interface.interrupts import heeding_interrupts
 from foundation_lab._interface.suggestions import explains_keywords
+from foundation_lab.analytics.run_names import context_of
+from foundation_lab.documents.blocks import Context
 from foundation_lab.errors import InvalidRecording, SimulationFailed
 from foundation_lab.experiments.explain.causes import leading_to
 from foundation_lab.experiments.explain.history import CHANGE_OF_LIFE, Act, Observed, turns_of
@@ -30,6 +33,7 @@ from foundation_lab.recording.excerpt import whole_run
 from foundation_lab.recording.fault_spans import fault_spans
 from foundation_lab.recording.inputs import opened
 from foundation_lab.recording.origin import model_of
+from foundation_lab.recording.overview import fault_changes_text
 from foundation_lab.recording.recording import Recording
 from foundation_lab.telemetry.pattern import StoredName
 from foundation_lab.units.formatting import first_few
@@ -105,7 +109,7 @@ def explain(
         ...     run = lab.run(tickets, until=5, inject=Crash(service="desk", start=1.5, duration=1))
         >>> explanation = lab.explain(run)
         >>> explanation.headline
-        '`unique` is violated at 3.500 s, which needs its one fault.'
+        '`desk` crashing at 1.5 s breaks `unique` at 3.500 s. Without the crash, it holds.'
         >>> explanation.frame.filter(event="crashes")["detail"].item()
         'ram.last lost (was 100)'
     """
@@ -141,7 +145,7 @@ def explanation_of(
     run = cast("Recording", whole_run(run))
     problem = problem_named(run.facts, rule)
     if problem is None:
-        return Explanation(run.facts, _needed=Shrunk((), is_minimal=True))
+        return Explanation(run.facts, context_of(run), _needed=Shrunk((), is_minimal=True))
     found: _Found | str | None = None if is_asked else _ASKED.get(run, {}).get(problem.rule)
     if found is None and reruns and not is_asked:
         found = obstacle_to_unasked_rerun(run)
@@ -173,6 +177,7 @@ def explanation_of(
     rules = dict.fromkeys(each.rule for each in problems_in(run.facts))
     return Explanation(
         run.facts,
+        _without_fault_arguments(context_of(run), run),
         problem,
         _others=[each for each in rules if each != problem.rule],
         _lines=lines(leading_to(problem, turns, faults, ROWS)),
@@ -181,6 +186,12 @@ def explanation_of(
         _fault_count=found.fault_count,
         _doubts=doubts,
     )
+
+
+def _without_fault_arguments(context: Context, run: Recording) -> Context:
+    """Return a context without `inject=`, since an explanation lists the faults that matter."""
+    arguments = fault_changes_text(run.facts)
+    return replace(context, facts=[fact for fact in context.facts if fact not in arguments])
 
 
 class _Found(NamedTuple):

@@ -9,22 +9,25 @@ from typing import TYPE_CHECKING, Final
 import polars as pl
 
 from foundation_lab.charts.drawing.canvas import empty_chart
-from foundation_lab.documents.blocks import Figure, Listing, Section
+from foundation_lab.documents.blocks import Figure, KeyFigure, Listing
 from foundation_lab.documents.card import Card
 from foundation_lab.documents.result import Result
 from foundation_lab.documents.table import Column, Table
+from foundation_lab.experiments.display import named
 from foundation_lab.experiments.explain.diagram import diagram_of
+from foundation_lab.experiments.fault_sweep.cells import place_of
 from foundation_lab.experiments.fault_sweep.script import Script
 from foundation_lab.prose import code, plain
-from foundation_lab.units.formatting import count_text, joined, printable
+from foundation_lab.recording.fault_names import noun_of_fault
+from foundation_lab.units.formatting import count_text, duration_text, joined, printable
 from foundation_lab.units.values import TEXT
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+    from collections.abc import Callable, Iterator, Sequence
 
     from foundation_lab.charts.drawing.chart import Chart
     from foundation_lab.charts.shapes.sequence import Sequence as Diagram
-    from foundation_lab.documents.blocks import Block
+    from foundation_lab.documents.blocks import Block, Context
     from foundation_lab.experiments.explain.problem import Problem
     from foundation_lab.experiments.explain.wording import Line
     from foundation_lab.experiments.shrinking import Shrunk
@@ -40,6 +43,9 @@ _COLUMNS: Final = {
     "sent": pl.Float64,
 }
 
+_MOST_NAMED: Final = 3
+"""The faults that a headline names. More are counted."""
+
 _SCOPE: Final = (
     "monitors give their verdicts at the end of `lab.run`",
     "for slow or failed work, use `lab.impact`",
@@ -50,10 +56,11 @@ _SCOPE: Final = (
 class Explanation(Result):
     """The result of `lab.explain`: the faults that a violation needs, and the steps that led to it.
 
-    It displays as a headline and the rows of `frame`, and `plot` draws them as a sequence diagram.
+    It displays the rows of `frame` as a sequence diagram, which `plot` returns, and as a table.
     """
 
     _facts: Facts
+    _context: Context
     _problem: Problem | None = None
     _others: Sequence[str] = ()
     _lines: Sequence[Line] = ()
@@ -97,25 +104,59 @@ class Explanation(Result):
 
     @property
     def _title(self) -> str:
+        return named(self._context.subject, self._topic.lower())
+
+    @property
+    def _topic(self) -> str:
         is_violation = self._problem is None or self._problem.kind == "violation"
         return f"How the {'rule was violated' if is_violation else 'model failed'}"
 
     @cached_property
     def _card(self) -> Card:
-        footer = [f"seed {self._facts.seed}"]
         if self._problem is None:
-            return Card(f"{self._what_happened}.", footer=[*footer, *_SCOPE])
+            return Card(f"{self._what_happened}.", findings=_SCOPE, context=self._context)
         times = [line.time for line in self._lines]
         columns = [
             Column("time", times, "s", is_displayed=False),
             Column("at", [f"{time:,.3f}" for time in times], TEXT, label="time (s)"),
             *(Column(name, self.frame[name], TEXT) for name in ("agent", "event", "detail")),
         ]
-        footer.append("only the nearest causes are shown")
-        if self._others:
-            footer.append(f"the run also broke {joined([*map(code, self._others)])}")
-        headline = f"{self._what_happened}{self._blame}."
-        return Card(headline, Table(columns), footer=footer, cautions=self._doubts)
+        others = joined([*map(code, self._others)]) if self._others else ""
+        return Card(
+            self._verdict(self._problem),
+            Table(columns, title="Steps"),
+            footer=["the steps of an explanation are only the nearest causes"],
+            cautions=self._doubts,
+            details=[others and f"the run also broke {others}"],
+            context=self._context,
+            figures=list(self._figures(self._problem)),
+        )
+
+    def _verdict(self, problem: Problem) -> str:
+        """Name the faults as the cause if reruns have shown that each of them is needed."""
+        faults, total = self.faults or [], self._fault_count
+        if not (faults and self._needed and self._needed.is_minimal) or faults[_MOST_NAMED:]:
+            return f"{self._what_happened}{self._blame}."
+        names, ending = joined(list(map(_name_of, faults))), "" if faults[1:] else "s"
+        if len(faults) < total:  # without the others, it may happen at another time
+            return f"{self._what_happened}. Of {total:,} faults, {names} suffice{ending}."
+        which = "any one of them" if faults[1:] else f"the {noun_of_fault(faults[0].kind)}"
+        rule, time = code(problem.rule), _moment(problem.time)
+        if problem.kind == "exception":
+            effect = f"make{ending} the model raise {rule} at {time}"
+            return f"{names} {effect}. Without {which}, it does not."
+        if _is_of_rule(problem):
+            return f"{names} break{ending} {rule} at {time}. Without {which}, it holds."
+        return f"{self._what_happened}. It takes {names}."
+
+    def _figures(self, problem: Problem) -> Iterator[KeyFigure]:
+        if problem.has_steps:
+            label = f"time of the {problem.kind}"
+            yield KeyFigure(label, _moment(problem.time), code(problem.rule), "bad")
+        if self._needed is not None and self._fault_count:
+            bound = "" if self._needed.is_minimal else "at most "
+            count = f"{bound}{len(self._needed.faults):,}"
+            yield KeyFigure("faults needed", count, f"of {self._fault_count:,} injected")
 
     @property
     def _what_happened(self) -> str:
@@ -126,7 +167,7 @@ class Explanation(Result):
             return "There is nothing to explain: no monitor reported a violation"
         if problem.kind == "exception":
             return f"The model raised {code(problem.rule)} at {_moment(problem.time)}"
-        if problem.text.startswith("The rule '"):
+        if _is_of_rule(problem):
             return f"{code(problem.rule)} is violated at {_moment(problem.time)}"
         return problem.text.removesuffix(".")
 
@@ -149,27 +190,24 @@ class Explanation(Result):
 
     def _chart(self) -> Chart:
         if not self._lines:
-            return empty_chart(self._title, self.headline)
+            return empty_chart(self._topic, self.headline)
         return self._diagram().chart()
 
     def _blocks(self) -> Sequence[Block]:
-        headline, *others = self._card.blocks()
-        if not self.faults:
-            return [headline, *others]
-        faults = "\n".join(printable(Script().code(fault)) for fault in self.faults)
-        return [headline, Listing(faults), *others]
+        diagram = Figure(lambda: self._diagram().untitled_chart() if self._lines else None)
+        faults = "\n".join(printable(Script().code(fault)) for fault in self.faults or ())
+        return self._card.blocks(diagram, Listing(faults))
 
-    def _with_diagram(self) -> list[Block]:
-        """Return the blocks for a page, which shows the diagram and folds the table."""
-        table = self._card.table
-        if not self._lines:
-            return list(self._blocks())
-        diagram = Figure(lambda: self._diagram().untitled_chart())
-        blocks = [diagram if each is table else each for each in self._blocks()]
-        return [*blocks, Section("Table", [table], is_folded=True)]
 
-    def _report(self) -> Sequence[Section]:
-        return [Section("", self._with_diagram(), anchor="answer")]
+def _name_of(fault: Fault) -> str:
+    """Return words such as "`db` pause at 2.2 s"."""
+    noun = "crashing" if fault.kind == "crash" else noun_of_fault(fault.kind)
+    target = place_of(fault)
+    return f"{code(target) if target else 'the'} {noun} at {duration_text(fault.start)}"
+
+
+def _is_of_rule(problem: Problem) -> bool:
+    return problem.text.startswith("The rule '")
 
 
 def _frame_of(lines: Sequence[Line]) -> pl.DataFrame:

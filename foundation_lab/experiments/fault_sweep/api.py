@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, Final, cast, overload
 from foundation_lab._interface.interrupts import heeding_interrupts
 from foundation_lab._interface.suggestions import explains_options
 from foundation_lab.errors import ignoring_warnings
+from foundation_lab.experiments.display import changes_in
 from foundation_lab.experiments.experiment import Experiment, next_seeds
 from foundation_lab.experiments.fault_sweep.cells import STANDARD, Cell, Timing, cells_of, pairs_of
 from foundation_lab.experiments.fault_sweep.regression import (
@@ -29,7 +30,6 @@ from foundation_lab.experiments.fault_sweep.schedules.search import ScheduleSear
 from foundation_lab.experiments.fault_sweep.script import Name
 from foundation_lab.experiments.fault_sweep.search import TOLERATED, VERDICTS, Finding
 from foundation_lab.experiments.fault_sweep.session import Session
-from foundation_lab.experiments.gating.setting import changes_in
 from foundation_lab.experiments.models.function import FunctionSource
 from foundation_lab.experiments.models.source import has_parameter_for_faults, with_faults
 from foundation_lab.experiments.settings import VARIANT, listed, require_few_enough
@@ -220,7 +220,7 @@ def _bisected(
         runs=session.experiment.finished_runs,
         interrupted=session.experiment.results.interrupted,
         _undecided=[cell for cell in cells if id(cell) not in by_cell],
-        _setting=session.described(),
+        _context=session.context(seeds),
         _cautions=session.cautions,
     )
 
@@ -242,7 +242,7 @@ def _scheduled(
         runs=session.experiment.finished_runs,
         interrupted=session.experiment.results.interrupted,
         _planned=len(seeds),
-        _setting=session.described(),
+        _context=session.context(seeds[: search.tried]),
         _cautions=[*session.cautions, *cautions_on(search, rows)],
     )
 

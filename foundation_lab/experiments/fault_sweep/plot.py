@@ -1,39 +1,31 @@
-"""The charts of a fault sweep: a heat map of its cells, or the faults of one schedule."""
+"""The charts of a fault sweep: a bar for each fault, or the faults of one schedule."""
 
 from __future__ import annotations
 
 import math
+from collections import defaultdict
+from itertools import groupby
 from typing import TYPE_CHECKING, Final
 
 import polars as pl
 
-from foundation_lab.charts.drawing.canvas import empty_chart
+from foundation_lab.charts.drawing.canvas import Canvas, empty_chart
+from foundation_lab.charts.drawing.chart import Axis
+from foundation_lab.charts.drawing.labels import numbered, row_labels
+from foundation_lab.charts.drawing.marks import Bars
 from foundation_lab.charts.drawing.timeline import Timeline
-from foundation_lab.charts.palette import (
-    GREEN,
-    GREY,
-    ORANGE,
-    PURPLE,
-    RED,
-    colours_of,
-    translucent,
-)
-from foundation_lab.charts.shapes.heat_map import Cell, heat_table
+from foundation_lab.charts.palette import BLACK, GREY, ORANGE, RED, colours_of, translucent
 from foundation_lab.charts.shapes.lanes import lanes
+from foundation_lab.charts.shapes.scale import first
+from foundation_lab.experiments.display import marked_if_partial, named
 from foundation_lab.experiments.fault_sweep import wording
 from foundation_lab.experiments.fault_sweep.cells import own_length, place_of
-from foundation_lab.experiments.fault_sweep.search import (
-    DEFECT,
-    DOWN,
-    TOLERATED,
-    UNDECIDED,
-    VERDICTS,
-)
+from foundation_lab.experiments.fault_sweep.search import DEFECT, DOWN, MISSED, TOLERATED, UNDECIDED
 from foundation_lab.prose import plain
 from foundation_lab.units.clock import Clock
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Iterator, Sequence
 
     from foundation_lab.charts.drawing.chart import Chart
     from foundation_lab.experiments.fault_sweep.cells import Timing
@@ -41,35 +33,67 @@ if TYPE_CHECKING:
     from foundation_lab.experiments.fault_sweep.search import Finding
     from foundation_lab.faults import Fault
 
-_TITLE: Final = "Shortest fault that breaks the model"
-
 _OF_SCHEDULE: Final = "Faults that break the rule"
 _SPANS: Final = {"name": pl.String, "state": pl.String, "start": pl.Float64, "duration": pl.Float64}
 
-_COLOURS: Final = (
-    translucent(GREEN, 0.2),
-    translucent(GREY, 0.3),
-    translucent(ORANGE, 0.35),
-    translucent(RED, 0.65),
-    translucent(PURPLE, 0.6),
-)
-"""The colour of each of the `VERDICTS`. Every cell also says its verdict."""
+_COLOURS: Final = {
+    TOLERATED: translucent(GREY, 0.3),
+    UNDECIDED: translucent(ORANGE, 0.5),
+    MISSED: translucent(RED, 0.5),
+    DOWN: RED,
+    DEFECT: BLACK,
+}
+
+_MOST_BARS: Final = 60
+_BAR_PIXELS: Final = 26
 
 
-def heat_map(found: FaultSweep) -> Chart:
-    """Return the chart of `FaultSweep.plot`, with the worst target first."""
+def bar_chart(found: FaultSweep) -> Chart:
+    """Return the chart of `FaultSweep.plot`, with the worst fault first.
+
+    Each duration takes one step of the axis, so 100 ms is as visible as 20 s. A bar spans the
+    durations of its fault, and changes its colour at the shortest one with a worse verdict.
+    """
+    title = named(found.name, "outcome by duration of the fault")
     if not found._findings:
-        return empty_chart(_TITLE, found.headline)
-    cells = {
-        (" + ".join(each.cell.targets), _column(each, found)): Cell(
-            VERDICTS.index(each.verdict), _label(each), _tooltip(each)
-        )
-        for each in found._findings
-    }
-    notes = [*wording.scope(found), *found.cautions[: found.interrupted]]
-    return heat_table(
-        _TITLE, cells, _COLOURS, finding=found.headline.removesuffix("."), notes=notes
+        return empty_chart(title, found.headline)
+    notes = list(found.cautions[: found.interrupted])
+    findings = first(found._findings, _MOST_BARS, "faults", notes)
+    steps = sorted({duration for each in findings for duration in each.cell.durations})
+    names = numbered(row_labels([_name(each, found) for each in findings]))
+    x = Axis(
+        "duration of the fault",
+        range=(-0.5, len(steps) - 0.5),
+        ticks=range(len(steps)),
+        tick_labels=list(map(wording.length_text, steps)),
+        is_fixed=True,
     )
+    y = Axis(scale="category", categories=names, is_reversed=True, grid=None)
+    canvas = Canvas(title, x, y, panel_height=_BAR_PIXELS * (len(names) + 1))
+    canvas.finding, canvas.notes = found.headline, notes
+    parts = defaultdict(list)
+    for name, finding in zip(names, findings, strict=True):
+        for verdict, shortest, longest in _stretches(finding):
+            start, end = steps.index(shortest), steps.index(longest) + 1
+            words = "up to" if verdict == TOLERATED else "from"
+            length = wording.length_text(longest if verdict == TOLERATED else shortest)
+            text = f"{words} {length}" if finding.cell.durations[1:] else length
+            parts[verdict].append((name, start - 0.5, end - start, text))
+    for verdict in filter(parts.get, _COLOURS):
+        rows, starts, lengths, texts = zip(*parts[verdict], strict=True)
+        bars = Bars(
+            verdict,
+            rows,
+            lengths,
+            _COLOURS[verdict],
+            is_horizontal=True,
+            starts=starts,
+            labels=texts if verdict != TOLERATED else (),
+            texts=[f"{row}: {verdict} {text}" for row, text in zip(rows, texts, strict=True)],
+            shows_values=False,
+        )
+        canvas.add(bars)
+    return marked_if_partial(canvas.finish(bars="overlay"), is_interrupted=found.interrupted)
 
 
 def timeline(
@@ -91,29 +115,21 @@ def timeline(
     return lanes(_OF_SCHEDULE, time, spans, colours, finding=plain(finding), incidents=False)
 
 
-def _tooltip(finding: Finding) -> str:
-    """Return the durations behind a verdict, and what was missed."""
-    if finding.verdict == TOLERATED:
-        longest = finding.cell.durations[-1]
-        return f"{TOLERATED} for {wording.length_text(longest)}" if longest else TOLERATED
-    durations = _label(finding).replace("\n", ", ")
-    return f"{durations} ({plain(wording.missed_text(finding))})"
+def _stretches(finding: Finding) -> Iterator[tuple[str, float, float]]:
+    """Yield each verdict that some durations have, with the shortest and the longest of them."""
+    thresholds = {DEFECT: finding.defect_at, DOWN: finding.stays_down_at, MISSED: finding.breaks_at}
+
+    def verdict_at(duration: float) -> str:
+        reached = (each for each, at in thresholds.items() if at is not None and at <= duration)
+        return next(reached, UNDECIDED if finding.verdict == UNDECIDED else TOLERATED)
+
+    for verdict, group in groupby(finding.cell.durations, verdict_at):
+        durations = list(group)
+        yield verdict, durations[0], durations[-1]
 
 
-def _column(finding: Finding, found: FaultSweep) -> str:
-    """Return the fault, with the times that the user chose for it."""
-    fault, durations = finding.cell.fault, finding.cell.durations
-    text = wording.fault_text(fault)
-    text += f" for {wording.length_text(durations[0])}" if fault.duration in durations else ""
-    return text + ("" if fault.start == found._call.timing.start else f" at {fault.start:g} s")
-
-
-def _label(finding: Finding) -> str:
-    if finding.verdict in {TOLERATED, UNDECIDED}:
-        return finding.verdict
-    first = f"missed: {wording.length_text(finding.breaks_at)}"
-    worst = {DOWN: "stays down", DEFECT: DEFECT}.get(finding.verdict)
-    if worst is None:
-        return first
-    last = f"{worst}: {wording.length_text(finding.duration)}"
-    return last if finding.duration == finding.breaks_at else f"{first}\n{last}"
+def _name(finding: Finding, found: FaultSweep) -> str:
+    """Return a fault with its targets, and with its start if the user chose that."""
+    fault = finding.cell.fault
+    text = f"{' + '.join(finding.cell.targets)} {wording.fault_text(fault)}"
+    return text if fault.start == found._call.timing.start else f"{text} at {fault.start:g} s"

@@ -9,9 +9,10 @@ from typing import TYPE_CHECKING, Final, TypeVar
 
 import polars as pl
 
-from foundation_lab.documents.blocks import Listing, Paragraph
+from foundation_lab.documents.blocks import Listing, Paragraph, Section
 from foundation_lab.documents.frames import with_units
 from foundation_lab.documents.result import Result
+from foundation_lab.experiments.display import figure_of, named
 from foundation_lab.experiments.fault_sweep import wording
 from foundation_lab.experiments.fault_sweep.search import TOLERATED
 from foundation_lab.units.formatting import count_text
@@ -21,7 +22,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from foundation_lab.charts.drawing.chart import Chart
-    from foundation_lab.documents.blocks import Block
+    from foundation_lab.documents.blocks import Block, Context
     from foundation_lab.documents.card import Card
     from foundation_lab.experiments.fault_sweep.cells import Cell
     from foundation_lab.experiments.fault_sweep.regression import GateCall
@@ -62,10 +63,8 @@ class FaultSweep(Result):
     runs: int
     interrupted: bool
     _undecided: Sequence[Cell]
-    _setting: Sequence[str]
+    _context: Context
     _cautions: Sequence[str]
-
-    _title = "Fault sweep"
 
     @cached_property
     def frame(self) -> pl.DataFrame:
@@ -133,14 +132,19 @@ class FaultSweep(Result):
     def _card(self) -> Card:
         return wording.card_of(self)
 
+    @property
+    def _title(self) -> str:
+        return named(self.name, "fault sweep")
+
     def _blocks(self) -> Sequence[Block]:
-        return with_test(self._card, self.frame["test"].drop_nulls().to_list())
+        blocks = self._card.blocks(figure_of(self._chart, self.name))
+        return with_test(blocks, self.frame["test"].drop_nulls().to_list())
 
     def _chart(self) -> Chart:
-        """Return the heat map, which `lab.plot` draws."""
-        from foundation_lab.experiments.fault_sweep.plot import heat_map  # noqa: PLC0415  (slow)
+        """Return a bar for each fault, which `lab.plot` draws."""
+        from foundation_lab.experiments.fault_sweep.plot import bar_chart  # noqa: PLC0415  (slow)
 
-        return heat_map(self)
+        return bar_chart(self)
 
 
 def row_of(rows: Sequence[_T], row: int) -> _T:
@@ -152,9 +156,9 @@ def row_of(rows: Sequence[_T], row: int) -> _T:
     return rows[row]
 
 
-def with_test(card: Card, tests: Sequence[str]) -> list[Block]:
-    """Return the blocks of a card, with the first test, if there is one, above the footer."""
-    *blocks, footer = card.blocks()
-    if tests:
-        blocks += [Paragraph(["this test repeats the first row"]), Listing(tests[0])]
-    return [*blocks, footer]
+def with_test(blocks: Sequence[Block], tests: Sequence[str]) -> list[Block]:
+    """Return blocks, followed by the first test if there is one."""
+    if not tests:
+        return list(blocks)
+    test: list[Block] = [Paragraph(["this test repeats the first row"]), Listing(tests[0])]
+    return [*blocks, Section("Regression test", test)]

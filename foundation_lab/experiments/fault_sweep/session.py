@@ -8,22 +8,22 @@ from typing import TYPE_CHECKING, Final
 
 from foundation_lab.analytics.judging.limits import limits_of
 from foundation_lab.analytics.run_figures.metrics import metric_named
+from foundation_lab.experiments.display import context_of
 from foundation_lab.experiments.fault_sweep import baseline
 from foundation_lab.experiments.fault_sweep.criteria import Criteria
 from foundation_lab.experiments.fault_sweep.meter import Meter
 from foundation_lab.experiments.fault_sweep.runner import Runner
 from foundation_lab.experiments.fault_sweep.search import Probe
-from foundation_lab.experiments.gating.setting import setting_of
 from foundation_lab.output.progress import Progress
-from foundation_lab.prose import code
 from foundation_lab.telemetry.events import fault as fault_events
-from foundation_lab.units.formatting import first_few
+from foundation_lab.units.formatting import count_text, first_few
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
     from foundation_lab.analytics.judging.limits import Limit
     from foundation_lab.analytics.run_figures.outcome import Outcome
+    from foundation_lab.documents.blocks import Context
     from foundation_lab.experiments.experiment import Experiment
     from foundation_lab.experiments.fault_sweep.regression import GateCall
     from foundation_lab.experiments.fault_sweep.runner import Models
@@ -94,15 +94,18 @@ class Session:
         self.call = replace(self.call, declared=criteria.declared, has_rules=bool(sample.rules))
         return runner
 
-    def described(self) -> list[str]:
-        """Return clauses on the model, its setting, and its limits as the user wrote them."""
-        texts = []
-        for run in self.first.finished:
-            texts += [verdict.objective for verdict in run.verdicts]
-            texts += map(self.limit_text, self.experiment.limits)
-        limits = [f"limits: {first_few(texts, _MOST_LIMITS, '; ')}"] if texts else []
-        name = code(self.experiment.name)
-        return [f"model {name}", *setting_of(self.first, self.changes), *limits]
+    def context(self, seeds: Sequence[int]) -> Context:
+        """Return the model, its setting, the runs so far, and the limits as the user wrote them."""
+        experiment = self.experiment
+        sample = replace(experiment.results, runs=[self.first])
+        labels = [target.label for target in sample._objectives.targets]
+        return context_of(
+            sample,
+            self.changes,
+            runs=experiment.finished_runs,
+            seeds=count_text(len(set(seeds)), "seed"),
+            limits=[first_few(labels, _MOST_LIMITS)],
+        )
 
     def limit_text(self, limit: Limit) -> str:
         """Return a limit in words, such as ``web.p99 at most 1 s``."""

@@ -6,6 +6,7 @@ from collections import Counter
 from textwrap import shorten
 from typing import TYPE_CHECKING, Final
 
+from foundation_lab.documents.blocks import KeyFigure
 from foundation_lab.documents.card import Card
 from foundation_lab.documents.cells import OutOf, Phrase, Strong, Worded
 from foundation_lab.documents.table import Column, Table
@@ -15,7 +16,6 @@ from foundation_lab.experiments.fault_sweep.search import (
     MISSED,
     TOLERATED,
     UNDECIDED,
-    VERDICTS,
 )
 from foundation_lab.faults.as_code import arguments_of
 from foundation_lab.faults.fault import SCHEDULE
@@ -35,51 +35,84 @@ if TYPE_CHECKING:
     from foundation_lab.faults import Fault
 
 _MOST_ROWS: Final = 20
-"""The rows that fit on a screen. The heat map, the frame and a workbook have all of them."""
+"""The rows that fit on a screen. The frame and a workbook have all of them."""
 
 _LONGEST_DEFECT: Final = 80
 _MOST_UNDECIDED: Final = 10
 
 PARTIAL: Final = "partial result of an interrupted search"
 
-_NO_PROOF: Final = (
-    "a tolerated fault is no proof: another start time or seed may break the model, and a shorter "
-    "fault is assumed to be no worse"
-)
+_NO_PROOF: Final = "other start times, seeds or durations may still break it"
+
+BREAKING: Final = (MISSED, DOWN, DEFECT)
+"""The verdicts of faults that are known to break the model."""
+
+_GRAVE: Final = {
+    DEFECT: "faults that expose a defect",
+    DOWN: "faults without recovery",
+    UNDECIDED: "faults without a verdict",
+}
 
 
 def card_of(found: FaultSweep) -> Card:
     """Return the faults that break the model; the tolerated ones are only counted."""
     findings = found._findings
     broken = [each for each in findings if each.verdict != TOLERATED]
-    verdicts = Counter(each.verdict for each in findings)
-    counts = [f"{verdicts[each]:,} {each}" for each in reversed(VERDICTS) if verdicts[each]]
-    lines = []
-    if broken:
-        lines.append(f"{_tried(found)}: {', '.join(counts)}")
-        lines += [broken[0].trial.defect] if broken[0].trial.defect else []
+    lines = [each.trial.defect for each in broken[:1] if each.trial.defect]
     idle = _on_idle_targets(findings)
     tested_nothing = all(each.met_no_work for each in findings)
     cautions = [*_on_interruption(found), *found._cautions, *_doubts(findings)]
+    if not tested_nothing:
+        lines += map(statement_of, idle)
+    if tolerated := len(findings) - len(broken):
+        lines.append(f"the model tolerated {count_text(tolerated, 'fault')}, but {_NO_PROOF}")
     return Card(
         sentence(_headline(found)),
         _table(found, shown=min(len(broken), _MOST_ROWS)),
-        [*found._setting, *scope(found), _NO_PROOF] if findings else [],
+        list(_method(found)) if findings else [],
         cautions + idle if tested_nothing else cautions,
-        findings=lines if tested_nothing else [*lines, *map(statement_of, idle)],
+        findings=lines,
+        context=found._context,
+        figures=list(_figures(found)) if findings else [],
     )
 
 
-def scope(found: FaultSweep) -> Iterator[str]:
-    """Yield the clauses on what was tried."""
+def name_of(cell: Cell) -> str:
+    """Return a fault with its targets, such as "`db` crash"."""
+    return name_faults((cell.fault.kind, target) for target in cell.targets)
+
+
+def _figures(found: FaultSweep) -> Iterator[KeyFigure]:
+    findings = found._findings
+    breaking = [each for each in findings if each.verdict in BREAKING]
+    tried = f"of {len(findings):,} tried"
+    yield KeyFigure(
+        "faults that break it", f"{len(breaking):,}", tried, "bad" if breaking else None
+    )
+    if breaking:
+        first = min(breaking, key=lambda each: each.breaks_at or 0)
+        yield KeyFigure(
+            "shortest that breaks it", length_text(first.breaks_at), name_of(first.cell)
+        )
+    elif longest := max(each.cell.durations[-1] for each in findings):
+        yield KeyFigure("longest fault tried", length_text(longest))
+    verdicts = Counter(each.verdict for each in findings)
+    for verdict, label in _GRAVE.items():
+        if verdicts[verdict]:
+            yield KeyFigure(label, f"{verdicts[verdict]:,}", tried)
+
+
+def _method(found: FaultSweep) -> Iterator[str]:
     starts = dict.fromkeys(duration_text(each.cell.fault.start) for each in found._findings)
     durations = sorted({one for each in found._findings for one in each.cell.durations} - {0})
     ends = dict.fromkeys(map(duration_text, durations[:1] + durations[-1:]))
-    lasting = f" and last {' to '.join(ends)}" if ends else ""
-    yield f"faults start at {first_few(starts, 3)}{lasting}"
+    faults = f"faults of {' to '.join(ends)}," if ends else "faults"
+    clause = f"{faults} injected at {first_few(starts, 3)}"
     if any(each.verdict == DOWN for each in found._findings):
-        yield f"recovery was checked until {duration_text(found._call.timing.doubled)}"
-    yield f"{count_text(len(found.seeds), 'seed')}, {count_text(found.runs, 'run')}"
+        clause += f"; recovery watched until {duration_text(found._call.timing.doubled)}"
+    yield clause
+    if len(ends) > 1:
+        yield "the search assumes that a longer fault is never milder"
 
 
 def fault_text(fault: Fault) -> str:
@@ -147,11 +180,7 @@ def _effect(first: Finding, found: FaultSweep) -> str:
         UNDECIDED: f"leaves the limit on {metrics} without a verdict",
     }[first.verdict]
     length = f" lasting {duration_text(first.duration)}" if first.duration else ""
-    return f"{_name(first.cell)}{length} {effect}"
-
-
-def _name(cell: Cell) -> str:
-    return name_faults((cell.fault.kind, target) for target in cell.targets)
+    return f"{name_of(first.cell)}{length} {effect}"
 
 
 def _table(found: FaultSweep, shown: int) -> Table:
@@ -160,7 +189,7 @@ def _table(found: FaultSweep, shown: int) -> Table:
 
     def lengths(name: str) -> Column:
         cells = [Worded(0, length_text(0)) if each == 0 else each for each in frame[name]]
-        return Column(name, cells, SECONDS, name.replace("_", " "))
+        return Column(name, cells, SECONDS, name.replace("_", " "), bool(frame[name].count()))
 
     faults = [Worded(each.cell.fault.kind, fault_text(each.cell.fault)) for each in findings]
     seeds = [OutOf(count, len(found.seeds)) for count in frame["failed_seeds"]]
@@ -175,7 +204,13 @@ def _table(found: FaultSweep, shown: int) -> Table:
         *(Column(key, frame[key], SECONDS, is_displayed=False) for key in ("defect_at", "start")),
         *(Column(key, frame[key], TEXT, is_displayed=False) for key in ("parameters", "test")),
     ]
-    return Table(columns, name="fault sweep", excerpt=range(shown), selection="worst first")
+    return Table(
+        columns,
+        name="fault sweep",
+        title="Faults that were not tolerated",
+        excerpt=range(shown),
+        selection="worst first",
+    )
 
 
 def _verdict_cell(finding: Finding) -> Worded:
@@ -196,7 +231,7 @@ def _missed_cell(finding: Finding) -> Worded:
 
 def _on_interruption(found: FaultSweep) -> Iterator[str]:
     if found._undecided:
-        undecided = first_few(map(_name, found._undecided), _MOST_UNDECIDED)
+        undecided = first_few(map(name_of, found._undecided), _MOST_UNDECIDED)
         faults = count_text(len(found._undecided), "fault")
         yield f"the interruption left {faults} undecided: {undecided}"
 
@@ -220,4 +255,4 @@ def _on_idle_targets(findings: Sequence[Finding]) -> list[str]:
 
 
 def _names(findings: Sequence[Finding]) -> str:
-    return first_few([_name(each.cell) for each in findings], 3)
+    return first_few([name_of(each.cell) for each in findings], 3)

@@ -133,8 +133,8 @@ def caution_lines(trusts: Sequence[Trust], labels: Sequence[str]) -> list[str]:
     lines = []
     for caution, own in settings.items():
         names = first_few(own, _MOST_NAMED, "; ")
-        scope = "" if len(own) == len(labels) else f" ({names})"
-        lines.append(printable(f"Caution{scope}: {caution}"))
+        scope = "" if len(own) == len(labels) else f"With {names}: "
+        lines.append(printable(scope + caution))
     return lines
 
 

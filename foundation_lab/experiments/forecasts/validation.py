@@ -14,18 +14,24 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 import polars as pl
 
 from foundation_lab.analytics.streams.account import ONLY_SUCCESSFUL
+from foundation_lab.documents.blocks import KeyFigure
 from foundation_lab.documents.card import Card
 from foundation_lab.documents.cells import Worded
 from foundation_lab.documents.result import Result
 from foundation_lab.documents.table import Column, Table
-from foundation_lab.experiments.cells import Range, Value, unit_of, with_frame
+from foundation_lab.experiments.cells import Range, Value, metric_words, unit_of, with_frame
+from foundation_lab.experiments.display import context_of, figure_of, named
 from foundation_lab.experiments.forecasts.ranges import meaning, range_of
 from foundation_lab.experiments.settings import printable
 from foundation_lab.units.formatting import count_text, share_text
 from foundation_lab.units.values import TEXT
 
 if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from foundation_lab.analytics.run_figures.metrics import Metric
     from foundation_lab.charts.drawing.chart import Chart
+    from foundation_lab.documents.blocks import Block
     from foundation_lab.experiments.results import Results
 
 FIGURES: Final = ("p50", "p95", "success")
@@ -88,8 +94,6 @@ class Checked(Result):
     unknown: dict[str, Period]
     is_throttled: bool = False
     users: int | None = None
-
-    _title = "Forecast check"
 
     @cached_property
     def frame(self) -> pl.DataFrame:
@@ -176,12 +180,12 @@ class Checked(Result):
         cautions = []
         if self.is_wrong and self.users is not None:
             cautions.append(
-                f"Caution: The model ran with {count_text(self.users, 'user')}. If that period had "
+                f"The model ran with {count_text(self.users, 'user')}. If that period had "
                 "another number, give it: --users N, or users=N in Python."
             )
         if share >= _NOTICEABLE_LOAD:
             cautions.append(
-                f"Caution: {share_text(round(share, 2))} of the requests were not simulated, "
+                f"{share_text(round(share, 2))} of the requests were not simulated, "
                 f"because the model lacks their workloads: {', '.join(self.unknown)}."
             )
         return [*map(printable, cautions), *self.results.cautions]
@@ -190,16 +194,50 @@ class Checked(Result):
         return self._is_complete and HOLDS in self.frame["verdict"] and not self.is_wrong
 
     @property
+    def _title(self) -> str:
+        return named(self.results.name, "forecast check")
+
+    def _blocks(self) -> list[Block]:
+        return self._card.blocks(figure_of(self._chart, self.results.name))
+
+    @property
     def _card(self) -> Card:
         (trust,) = self.results.trusts
         findings = [f"the busiest resource in the model is: {trust.busiest_text}"]
         findings += [f"collapsed: {trust.collapsed_text}"] if trust.collapsed else []
         footer = [ONLY_SUCCESSFUL, meaning(self.results.runs[0].basis)]
-        return Card(self.headline, self._table(), footer, self.cautions, findings=findings)
+        return Card(
+            self.headline,
+            self._table(),
+            footer,
+            self.cautions,
+            findings=findings,
+            context=context_of(self.results),
+            figures=list(self._figures()) if self._is_complete else [],
+        )
+
+    def _figures(self) -> Iterator[KeyFigure]:
+        """Yield how many forecasts hold, and then those that were tested, the wrong ones first."""
+        tested = self.frame.filter(pl.col("verdict").is_in([HOLDS, TOO_GOOD, TOO_BAD]))
+        holding = tested.filter(verdict=HOLDS).height
+        yield KeyFigure("forecasts that hold", f"{holding:,}", f"of {tested.height:,} tested")
+        for row in sorted(tested.to_dicts(), key=lambda each: each["verdict"] == HOLDS):
+            metric = self._metric(row)
+            observed = f"observed {metric.text(row['truth'])}"
+            figure = KeyFigure(
+                f"{metric_words(metric)} forecast", metric.text(row["forecast"]), observed
+            )
+            if row["verdict"] == HOLDS:
+                yield figure._replace(tone="good", mark=f"✓ {HOLDS}:")
+            else:
+                yield figure._replace(tone="bad", mark=f"✗ {row['verdict']}:")
+
+    def _metric(self, row: dict[str, Any]) -> Metric:
+        return self.results._metric(f"{row['workload']}.{row['metric']}")
 
     def _table(self) -> Table:
         frame = self.frame
-        metrics = [self.results._metric(name) for name in frame["workload"] + "." + frame["metric"]]
+        metrics = list(map(self._metric, frame.to_dicts()))
         units = list(map(unit_of, metrics))
         workloads = [
             Worded(name, name if load is None else f"{name}, {load:.2g} times the load")
@@ -219,10 +257,14 @@ class Checked(Result):
             values("truth"),
             Column("verdict", frame["verdict"], TEXT),
         ]
-        return with_frame(columns, frame, {"range_high": units}, name="validation", is_grouped=True)
+        options = {"name": "validation", "title": "Forecasts", "is_grouped": True}
+        return with_frame(columns, frame, {"range_high": units}, **options)
 
     def _chart(self, *metrics: str, **options: Any) -> Chart:
-        return self.results._chart(*metrics, **options)
+        """Return the chart of `plot`: the `frame`, or with arguments as `Results.plot` has it."""
+        from foundation_lab.experiments.forecasts.plot import chart_of  # noqa: PLC0415  (slow)
+
+        return self.results._chart(*metrics, **options) if metrics or options else chart_of(self)
 
     @property
     def _is_complete(self) -> bool:
@@ -230,8 +272,14 @@ class Checked(Result):
         return not (has_failed or self.results.interrupted)
 
     def _cases(self, verdict: str) -> str:
-        cases = self.frame.filter(verdict=verdict).select("metric", "workload").iter_rows()
-        return f"{verdict} for {', '.join(f'{metric} of {name}' for metric, name in cases)}"
+        """Return the forecasts with a verdict. The first has its numbers."""
+        rows = self.frame.filter(verdict=verdict).to_dicts()
+        cases = [f"{row['metric']} of {row['workload']}" for row in rows]
+        forecast, truth = (
+            self._metric(rows[0]).text(rows[0][key]) for key in ("forecast", "truth")
+        )
+        cases[0] += f" ({forecast}, observed {truth})"
+        return f"{verdict} for {', '.join(cases)}"
 
 
 def _verdict(row: dict[str, Any]) -> str:

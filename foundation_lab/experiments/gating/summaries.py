@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
+from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 from xml.etree import ElementTree as ET
 
@@ -20,8 +21,8 @@ _NOT_IN_XML: Final = {0xFFFE: r"\ufffe", 0xFFFF: r"\uffff"}
 def markdown(verdicts: Verdicts) -> str:
     """Return a heading, a table of the objectives, and the errors and notes."""
     heading = f"### {code(verdicts.name)} {inline(verdicts.conclusion)}"
-    _, *below_headline = verdicts._blocks()
-    return blocks(GATE_MARK, heading, without_title(below_headline)) + "\n"
+    card = replace(verdicts._card, headline="")
+    return blocks(GATE_MARK, heading, without_title(verdicts._blocks_of(card))) + "\n"
 
 
 def junit(verdicts: Verdicts) -> str:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from functools import cached_property
 from typing import TYPE_CHECKING, Any, Final
 
@@ -11,6 +12,7 @@ from foundation_lab._interface.suggestions import refuse_unknown_keywords
 from foundation_lab.documents.frames import with_units
 from foundation_lab.documents.result import Result
 from foundation_lab.experiments.cells import FRAME_UNITS
+from foundation_lab.experiments.display import figure_of as figure_in_document, named
 from foundation_lab.experiments.selection.wording import card_of
 
 if TYPE_CHECKING:
@@ -19,6 +21,7 @@ if TYPE_CHECKING:
     import plotly.graph_objects as go
 
     from foundation_lab.charts.drawing.chart import Chart
+    from foundation_lab.documents.blocks import Block
     from foundation_lab.documents.card import Card
     from foundation_lab.experiments.selection.ranking import Ranking
 
@@ -33,8 +36,6 @@ _SCHEMA: Final = {
 
 class Best(Result):
     """The settings that could be the best for one metric, as returned by `Results.best`."""
-
-    _title = "Best setting"
 
     def __init__(self, ranking: Ranking) -> None:
         self._ranking = ranking
@@ -109,13 +110,25 @@ class Best(Result):
 
         return figure_of(self._plotted(title=title, labels=labels))
 
+    @property
+    def _title(self) -> str:
+        return named(self._ranking.results.name, "best setting")
+
+    def _blocks(self) -> list[Block]:
+        return self._card.blocks(figure_in_document(self._bare_chart, self._ranking.results.name))
+
     @cached_property
     def _card(self) -> Card:
         return card_of(self._ranking, self.frame)
 
     def _chart(self, **options: Any) -> Chart:
         """Return the chart of `plot`, which `lab.plot` draws too."""
+        refuse_unknown_keywords(self.plot, options)
+        chart = self._bare_chart(**options)
+        return replace(chart, notes=(*self._card.findings, *chart.notes))
+
+    def _bare_chart(self, labels: Mapping[str, str] | None = None) -> Chart:
+        """Return the chart without the findings, which a document has below it."""
         from foundation_lab.experiments.selection.plot import chart_of  # noqa: PLC0415  (slow)
 
-        refuse_unknown_keywords(self.plot, options)
-        return chart_of(self._ranking, self._card, **options)
+        return chart_of(self._ranking, self.headline, labels)

@@ -9,15 +9,14 @@ from foundation_lab.charts.drawing.texts import as_title
 from foundation_lab.charts.palette import GREEN, GREY, RED
 from foundation_lab.charts.shapes.dots import MOST_LABELLED_ROWS
 from foundation_lab.experiments.comparison.forest import Column, Style, forest_chart
-from foundation_lab.experiments.comparison.plot import Options, named
+from foundation_lab.experiments.comparison.plot import Options
+from foundation_lab.experiments.display import marked_if_partial, named
 from foundation_lab.experiments.selection.ranking import BEST, COULD_BE_BEST, EXCLUDED, WORSE
-from foundation_lab.prose import plain, statements_of
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
     from foundation_lab.charts.drawing.chart import Chart
-    from foundation_lab.documents.card import Card
     from foundation_lab.experiments.selection.ranking import Ranking
 
 _STYLES: Final[dict[str | None, Style]] = {
@@ -28,19 +27,18 @@ _STYLES: Final[dict[str | None, Style]] = {
 }
 
 
-def chart_of(ranking: Ranking, card: Card, labels: Mapping[str, str] | None = None) -> Chart:
+def chart_of(ranking: Ranking, headline: str, labels: Mapping[str, str] | None) -> Chart:
     """Return the chart of `Best.plot`."""
     results = ranking.results
     places = list(ranking.rows)[:MOST_LABELLED_ROWS]
     chart = forest_chart(
         replace(results, runs=[results.runs[place] for place in places]),
         [Column(ranking.metric, list(map(ranking.verdict, places)), _STYLES)],
-        named(results, f"settings ranked by {ranking.metric.title}"),
+        named(results.name, f"settings ranked by {ranking.metric.title}"),
         Options(confidence=ranking.confidence, labels=labels),
     )
-    notes = [*map(plain, statements_of(card.findings)), *chart.notes]
-    notes.append("verdicts use paired differences, so intervals may overlap")
+    notes = [*chart.notes, "verdicts use paired differences, so intervals may overlap"]
     if len(places) < len(results.runs):
         notes.append(f"the first {len(places)} of {len(results.runs):,} settings")
-    finding = as_title(card.headline.removesuffix("."))
-    return replace(chart, finding=finding, notes=tuple(notes))
+    chart = replace(chart, finding=as_title(headline.removesuffix(".")), notes=tuple(notes))
+    return marked_if_partial(chart, is_interrupted=results.interrupted)

@@ -6,9 +6,11 @@ from collections import defaultdict
 from itertools import islice
 from typing import TYPE_CHECKING, Final
 
+from foundation_lab.documents.blocks import KeyFigure
 from foundation_lab.documents.card import Card
 from foundation_lab.documents.cells import Strong, Worded
 from foundation_lab.documents.table import Column, Table
+from foundation_lab.experiments.bounds import figure_in
 from foundation_lab.experiments.cautions import sample_size
 from foundation_lab.experiments.cells import (
     IN_UNIT_OF_METRIC,
@@ -16,11 +18,13 @@ from foundation_lab.experiments.cells import (
     Difference,
     Value,
     formatter_of,
+    metric_words,
     unit_of,
     with_frame,
 )
-from foundation_lab.experiments.comparison.conclusion import listed, metric_words
+from foundation_lab.experiments.comparison.conclusion import listed
 from foundation_lab.experiments.comparison.skipped_work import on_skipped_work
+from foundation_lab.experiments.display import context_of, runs_done
 from foundation_lab.experiments.selection.direction import is_duration
 from foundation_lab.experiments.settings import SEEDS
 from foundation_lab.prose import Note, code, plain, printable_note, sentence
@@ -47,7 +51,20 @@ def card_of(ranking: Ranking, frame: pl.DataFrame) -> Card:
         cautions=list(map(printable_note, filter(None, _cautions(ranking)))),
         findings=[*islice(_evidence(ranking), _MOST_EXPLAINED), *_next_steps(ranking)],
         advisories=ranking.results._advisories,
+        context=context_of(ranking.results),
+        figures=[*_figures(ranking), runs_done(ranking.results)],
     )
+
+
+def _figures(ranking: Ranking) -> Iterator[KeyFigure]:
+    """Yield the first and the last estimate, and how many settings are still in the race."""
+    metric, ranked = ranking.metric, list(ranking.standings)
+    ends = dict(zip(ranked[:1] + ranked[1:][-1:], ("best", "worst"), strict=False))
+    for place, word in ends.items():
+        value = metric.text(figure_in(ranking.estimates[place]))
+        yield KeyFigure(f"{word} {metric_words(metric)}", value, f"with {_names(ranking, [place])}")
+    settings = count_text(len(ranking.results.runs), "setting")
+    yield KeyFigure("could be best", f"{len(ranking.candidates):,}", f"of {settings}")
 
 
 def _answer(ranking: Ranking) -> str:
@@ -150,7 +167,8 @@ def _table(ranking: Ranking, frame: pl.DataFrame) -> Table:
     ]
     units = dict.fromkeys(IN_UNIT_OF_METRIC, unit) | {"success": SHARE}
     write = formatter_of(results._outcomes)
-    return with_frame(columns, frame, units, write=write, name="ranking").head(MOST_SETTINGS)
+    table = with_frame(columns, frame, units, write=write, name="ranking", title="Ranking")
+    return table.head(MOST_SETTINGS)
 
 
 def _verdict(ranking: Ranking, place: int) -> Worded:
@@ -172,6 +190,7 @@ def _cautions(ranking: Ranking) -> Iterator[str]:
             f"pass a minimum success rate to `best`, such as {limit}",
         )
     yield from _on_limits(ranking)
+    yield from results._on_interruption
     yield results.shortfall
     yield from results._cautions_on_runs
     candidates = {results.labels[at]: results.runs[at].finished for at in ranking.candidates}
@@ -215,12 +234,12 @@ def _on_limits(ranking: Ranking) -> Iterator[str]:
 
 
 def _footer(ranking: Ranking) -> Iterator[str]:
-    yield ranking.results._scope
+    yield from ranking.results._remarks
     if len(ranking.results.runs) > MOST_SETTINGS:
         yield Note("", "`.frame` has all settings")
     if any(each.difference.low is not None for each in ranking.standings.values()):
         confidence = f"{100 * ranking.confidence:g} %"
-        yield f"differences from the first row are paired by seed, at {confidence} joint confidence"
+        yield f"differences from the leader are paired by seed, at {confidence} joint confidence"
     if is_duration(ranking.metric) and ranking.eligibility.success_rates:
         yield "latency excludes failures"
 

@@ -62,8 +62,7 @@ def story(request: Request) -> Iterator[Section]:
         for fault in violation.faults
     }
     result = explanation_of(run, reruns=reruns, essential=essential)
-    blocks = result._with_diagram() if request.medium is Medium.PAGE else result._blocks()
-    yield Section(result._title, blocks, anchor="explanation")
+    yield Section(result._topic, result._blocks(), anchor="explanation")
 
 
 def timeline(request: Request) -> Iterator[Section]:

@@ -42,6 +42,11 @@ def costs(*values):
     return over_n(*([measured(cost=cost) for cost in each] for each in lists))
 
 
+def settings_in(result):
+    """Return the table with a row for each setting, as it is displayed."""
+    return next(each for each in result._blocks() if getattr(each, "name", "") == "sweep").layout()
+
+
 def slider_panel(view):
     """Return the sliders of a view, which a notebook receives as a picture."""
     picture = BeautifulSoup(view._repr_html_(), "html.parser").select_one("img[alt^=Sliders]")

@@ -3,12 +3,19 @@
 import pytest
 
 from foundation_lab.analytics.run_figures.outcome import Outcome
-from foundation_lab.experiments.comparison.conclusion import is_trouble, listed
+from foundation_lab.experiments.comparison.conclusion import listed
 from foundation_lab.experiments.comparison.parameters import varied
 from foundation_lab.experiments.comparison.trends import Trend
 from foundation_lab.experiments.comparison.verdicts import findings
 from foundation_lab.prose import sentences
-from tests.experiments.comparison.by_hand import costs, measured, over_n, results_of, served
+from tests.experiments.comparison.by_hand import (
+    costs,
+    measured,
+    over_n,
+    results_of,
+    served,
+    settings_in,
+)
 
 
 def plans(*outcomes):
@@ -30,10 +37,12 @@ VARIANTS = [{"variant": name, "a": a} for name, a in ((None, 1), ("x", 2), ("y",
 HEADLINES = {
     "Success rate was 90 % and p99 latency was 500 ms.": over_n(served(0.9)),
     "`cost` was 3.": over_n(served(cost=3)),
-    "Inconclusive: with `n=2`, `cost` went from 9 to 11.8, which needs more seeds.": costs(
+    "Inconclusive: with `n=2`, `cost` went from 9 to 11.8, which may be chance.": costs(
         [9] * 4, [10, 11, 12, 14], [8, 10, 8, 10]
     ),
-    "No setting differs clearly from `n=1`.": costs([90] * 4, [91, 92, 93, 95], [89, 91, 89, 91]),
+    "No setting differs clearly from `n=1`, where `cost` was 90.": costs(
+        [90] * 4, [91, 92, 93, 95], [89, 91, 89, 91]
+    ),
     "There are no values to compare.": costs(1, None),
     "`cost` ranged from 1 at `a=2, b=2` to 3 at `a=1, b=2`, against 2 at `a=1, b=1`.": priced(
         GRID, 2, 1, 3
@@ -59,7 +68,7 @@ def test_headline(headline):
 
 
 def test_print_has_a_row_for_each_setting_with_the_metrics_that_differ_first():
-    assert str(plans(served(), served(p99=0.1), served(p99=2))).splitlines()[2:6] == [
+    assert str(plans(served(), served(p99=0.1), served(p99=2))).splitlines()[6:10] == [
         "setting      p99 latency  success rate  mean latency",
         "plan=a            500 ms         100 %        100 ms",
         "plan=b   100 ms (better)         100 %        100 ms",
@@ -70,41 +79,32 @@ def test_print_has_a_row_for_each_setting_with_the_metrics_that_differ_first():
 def test_differences_without_a_column_or_the_headline_are_still_named():
     first, second = (measured(**dict.fromkeys("abcde", value), f=1) for value in (1, 2))
     results = plans(first, second, Outcome("Broken"))
-    assert results._card.table.layout().headings == ["setting", *"abcd"]
-    assert results._card.findings == [
-        "with `plan=b`, `a` rose from 1 to 2",
-        "also different: `e`",
-        results.shortfall,
-    ]
-
-
-@pytest.mark.parametrize(
-    ("results", "expected"),
-    [
-        (plans(served(), served(p99=2)), True),
-        (plans(served(), served(p99=0.1), served(p99=2)), False),
-        (plans(served(0.91), served(p99=2)), False),
-        (over_n(served(), served(p99=1), served(p99=2)), False),
-        (over_n(served(), Outcome("Broken")), True),
-    ],
-)
-def test_trouble_is_a_failed_run_or_alternatives_that_are_only_worse(results, expected):
-    assert is_trouble(results, findings(results)) is expected
+    assert settings_in(results).headings == ["setting", *"abcd"]
+    assert results._card.details == ["With `plan=b`, `a` rose from 1 to 2."]
+    assert "also different: `e`" in results._card.findings
+    assert results.shortfall in results._card.cautions
 
 
 @pytest.mark.parametrize(
     ("results", "words"),
     [
         (costs(1, 2), "One seed"),
-        (costs([1, 1.01, 1], [2, 2, 2.01]), "differ significantly"),
+        (costs([1, 1.01, 1], [2, 2, 2.01]), "significant differences"),
         (over_n([served()] * 2, [served()] * 2), "the same run"),
         (costs([1, None]), "no value for `cost`"),
         (costs(*range(25)), "has all settings"),
     ],
 )
-def test_footer_says_only_what_applies(results, words):
-    assert words in results.footer
-    assert words not in costs([1, 2], [2, 1]).footer
+def test_text_says_only_what_applies(results, words):
+    assert words in str(results)
+    assert words not in str(costs([1, 2], [2, 1]))
+
+
+def test_sweep_without_a_finished_run_does_not_speak_of_one_seed():
+    results = costs(1, 2)
+    for runs in results.runs:
+        runs.outcomes.clear()
+    assert "seed" not in str(results)
 
 
 def test_a_list_never_ends_with_one_more():
@@ -145,19 +145,18 @@ def test_unconfirmed_difference_is_tentative_in_either_direction(sign, cell):
         served(0.99 + extra / 1000, mean=1 + (extra - 3) / 100, p99=9 * (1 + extra / 9) ** sign)
         for extra in (1, 2, 3, 5)
     ]
-    assert over_n(before, after)._card.table.layout().rows[1][-1] == cell
+    assert settings_in(over_n(before, after)).rows[1][-1] == cell
 
 
 @pytest.mark.parametrize("shifts", [(0, 1, -3, 3), (0, 1, -3, 3, -30, 30)])
 def test_marks_and_footer_follow_the_summary(shifts):
     results = costs([50] * 4, *([50 + by + noise for noise in (-2, 0, 0, 2)] for by in shifts))
     rows, card = results.summary()[1:].to_dicts(), results._card
-    cells = [row[1] for row in card.table.layout().rows[1:]]
+    cells = [row[1] for row in settings_in(results).rows[1:]]
     assert ["(" in cell for cell in cells] == [row["p_value"] < 0.05 for row in rows]
     is_firm = ["(" in cell and "possibly" not in cell for cell in cells]
     assert is_firm == [row["significant"] for row in rows]
     assert "possibly" in sentences(card.footer)
-    assert ("other marks" in sentences(card.footer)) == any(is_firm)
 
 
 @pytest.mark.parametrize(

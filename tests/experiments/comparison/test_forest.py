@@ -1,13 +1,20 @@
 """The forest plot of alternatives, and the cell that begins with the same verdict."""
 
 import pytest
+from bs4 import BeautifulSoup
 
 from foundation_lab import Backend, Simulation, Workload, constant_rate, lab
 from foundation_lab.charts.drawing.marks import Line
 from foundation_lab.experiments.comparison.chart_selection import chart_of
 from foundation_lab.experiments.comparison.plot import Options
-from tests.experiments.comparison.by_hand import costs, measured, results_of, served
-from tests.reporting.views.reading import parsed, text_of
+from tests.experiments.comparison.by_hand import (
+    costs,
+    measured,
+    results_of,
+    rows_in,
+    served,
+    settings_in,
+)
 
 NOISE = (-0.001, 0, 0.001, 0.002)
 
@@ -51,7 +58,7 @@ def test_alternatives_are_rows_and_the_metric_that_changed_most_comes_first():
     assert min(bottom - 2, 0 - top) > 1 / 3, "an edge would cut the first or the last row"
 
 
-def test_a_difference_that_only_fails_the_correction_needs_more_seeds():
+def test_a_difference_that_only_fails_the_correction_is_tentative():
     runs = [
         [
             measured(a=n * extra, b=0.0 + n * (extra - 3), c=n * (3 - extra))
@@ -61,7 +68,7 @@ def test_a_difference_that_only_fails_the_correction_needs_more_seeds():
     ]
     chart = drawn(results_of([{"on": True}, {"on": False}], runs))
     assert [rows(chart, panel)["on=false"][0] for panel in (0, 1)] == [
-        "needs more seeds",
+        "possibly higher",
         "no clear difference",
     ]
 
@@ -104,15 +111,16 @@ def test_a_range_of_numbers_or_an_option_for_an_axis_gives_curves(values, option
     assert [type(mark) is Line for mark in chart.marks] == ([True] if is_curve else [False] * 2)
 
 
-def test_cell_begins_with_the_verdict_and_its_table_and_folds_the_others():
+def test_cell_has_verdict_chart_and_table_in_this_order_and_folds_the_others():
     results = plans(old=(0.95, 0.1, 0.5), new=(0.95, 0.1, 0.9))
-    cell = parsed(results._repr_html_().replace("<br>", " "))
-    assert text_of(cell).startswith(results.headline.replace("`", ""))
-    assert [len(cell.findall(path)) for path in (".//table", ".//details//table")] == [2, 1]
+    cell = BeautifulSoup(results._repr_html_(), "html.parser")
+    assert cell.div.find_all("div")[1].text == results.headline.replace("`", "")
+    assert [each.name for each in cell.select("img, table")] == ["img", "table", "table"]
+    assert len(cell.select("details table")) == 1
 
 
 @pytest.mark.parametrize(
-    ("more", "difference"), [(2.73e-6, "about 0"), (0.02, "<b>+20 ms [20, 20] *</b>")]
+    ("more", "difference"), [(2.73e-6, "about 0"), (0.02, "+20 ms [20, 20] ▲ 2 %")]
 )
 def test_a_sure_difference_that_nobody_would_notice_is_no_news(more, difference):
     outcomes = [
@@ -120,14 +128,15 @@ def test_a_sure_difference_that_nobody_would_notice_is_no_news(more, difference)
     ]
     results = results_of([{"on": True}, {"on": False}], outcomes)
     assert results.summary("p99")["p_value"][1] < 0.001
-    assert f">{difference}</td>" in results._repr_html_()
-    assert ("(worse)" in results._repr_html_()) == (more == 0.02)
+    rows = rows_in(BeautifulSoup(results._repr_html_(), "html.parser"))
+    assert any(difference in row for row in rows)
+    assert ("(worse)" in str(results)) == (more == 0.02)
 
 
 def test_table_of_a_page_keeps_the_metrics_that_differ_if_not_all_fit():
     outcomes = [[measured(**dict.fromkeys("abcdef", 1), g=n)] for n in (1, 2)]
     view = results_of([{"variant": None}, {"variant": "x"}], outcomes).view()
-    assert view._card.table.layout().headings == ["setting", *"gabc"]
+    assert settings_in(view).headings == ["setting", *"gabc"]
 
 
 def test_the_client_that_changed_is_named_instead_of_all_requests():

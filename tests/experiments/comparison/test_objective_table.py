@@ -17,9 +17,16 @@ from foundation_lab.analytics.objectives.frame import SCHEMA
 from foundation_lab.analytics.objectives.verdicts import Verdict
 from foundation_lab.analytics.run_figures.outcome import Outcome
 from foundation_lab.documents.text import render
-from foundation_lab.experiments.comparison.tables import for_terminal
-from tests.experiments.comparison.by_hand import costs, measured, over_n, results_of, served
-from tests.reporting.pages import ATTACK, Page, rendered, sheets, table_rows
+from foundation_lab.experiments.comparison.view import for_terminal
+from tests.experiments.comparison.by_hand import (
+    costs,
+    measured,
+    over_n,
+    results_of,
+    served,
+    settings_in,
+)
+from tests.reporting.pages import ATTACK, rendered, sheets, table_rows
 
 OPTIONS = {"seeds": [1, 2], "until": 4, "workers": 0, "progress": False}
 FAILED = Outcome(error="ValueError: no")
@@ -52,7 +59,7 @@ def limited(results, limit=5):
 
 
 def first_table(html):
-    table = BeautifulSoup(html, "html.parser").table
+    table = BeautifulSoup(html, "html.parser").select_one("table:not(.what-if *)")
     return [[cell.text for cell in table.select("th")], *table_rows(table)]
 
 
@@ -61,7 +68,9 @@ def cells(results):
 
 
 def named(results):
-    return [label for label in results.labels if f"`{label}`" in results.headline]
+    return [
+        label for label in results.labels if f"`{label}`" in results.headline.partition(". ")[0]
+    ]
 
 
 def test_sweep_gate_and_single_runs_agree(results):
@@ -101,7 +110,7 @@ def test_every_format_opens_with_the_table(results, tmp_path):
     ]
     for page in pages:
         assert [row[1:3] for row in first_table(page)[1:]] == expected
-        assert "(lower)" in page  # the metrics follow
+        assert "Settings" in page.partition("✗ 400")[2]  # the metrics follow
     assert str(results).index("✗ 400 ms") < str(results).index("(lower)")
 
 
@@ -122,6 +131,15 @@ def test_worst_run_decides_although_the_mean_is_within_the_limit():
         ["0 of 1", "✗ just over 5"],
     ]
     assert named(results) == ["n=2"]
+
+
+@pytest.mark.parametrize(
+    ("values", "named_misses"), [((1, 9, 2), ["n=2"]), ((7, 1, 9), ["n=1", "n=3"]), ((1, 2), [])]
+)
+def test_headline_also_names_the_settings_that_miss(values, named_misses):
+    results = limited(costs(*values))
+    later = [each for each in results.headline.split(". ") if " miss" in each]
+    assert [label for label in results.labels if label in "".join(later)] == named_misses
 
 
 def test_two_limits_show_the_value_nearest_to_either():
@@ -203,13 +221,15 @@ def test_parameters_keep_their_text_and_cannot_replace_a_column():
     results = limited(results_of(settings, [[measured(cost=n)] for n in (9, 1, 2)]))
     assert results.objective_table()["worst"].to_list() == [9, 1, 2]
     assert results.objective_table()["setting.worst"].to_list() == [ATTACK] * 3
-    assert not Page(results._repr_html_()).scripts
+    cell = BeautifulSoup(results._repr_html_(), "html.parser")
+    assert not cell.select("[onerror]")
+    assert "alert(1)" not in [script.text for script in cell.select("script")]
 
 
 def test_without_objectives_the_table_is_empty_and_not_shown():
     results = costs(1, 2)
     assert results.objective_table().shape == (0, 1 + len(SCHEMA))
-    assert results._card.table.layout().headings == ["setting", "cost"]
+    assert settings_in(results).headings == ["setting", "cost"]
     assert not lab.plot(results.objective_table()).data
 
 
@@ -222,7 +242,7 @@ def test_sketched_percentile_near_its_limit_is_doubted():
     def doubts(factor, keep):
         limit = {"shop.p99": exact * factor}
         options = {"seeds": 1, "until": 1, "workers": 0, "progress": False, "keep": keep}
-        return len(lab.sweep("first_run", at_most=limit, **options)._card.findings)
+        return str(lab.sweep("first_run", at_most=limit, **options)).count("close to the limit")
 
     run = lab.run("first_run", until=1).with_objectives(at_most={"shop.p99": 1})
     exact = run.objective_table()["worst"].item()
@@ -254,7 +274,7 @@ def test_gate_names_its_setting_in_every_format_without_secrets():
 def test_gate_names_the_overrides_and_the_horizon_of_a_scenario(overrides):
     options = OPTIONS | {"seeds": 1, "until": 1.5}
     text = str(lab.gate("first_run", overrides=overrides, at_most={"p99": 9}, **options))
-    assert "services.db.concurrency=7; 1.5 s" in text
+    assert "`services.db.concurrency=7` · 1 run of 1.5 s" in text
 
 
 # -- Plots and workbooks ---------------------------------------------------------------------------
@@ -323,7 +343,8 @@ def test_cell_of_the_frame_has_a_headline_and_hides_details_unless_they_are_sele
         BeautifulSoup(frame._repr_html_(), "html.parser")
         for frame in (table, table.head(1), table.select("lowest", "worst"))
     )
-    assert [results.headline.replace("`", "") in cell.text for cell in (whole, part, chosen)] == [
+    verdict = results.headline.partition(". ")[0].replace("`", "")
+    assert [verdict in cell.text for cell in (whole, part, chosen)] == [
         True,
         False,
         False,

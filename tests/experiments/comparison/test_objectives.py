@@ -75,4 +75,5 @@ def with_success(value):
 )
 def test_headline_names_the_setting_that_meets_an_objective_in_every_run(before, after, passing):
     results = over_n(*(list(map(with_success, values)) for values in (before, after)))
-    assert [label for label in results.labels if label in results.headline] == passing
+    verdict = results.headline.partition(". ")[0]
+    assert [label for label in results.labels if label in verdict] == passing

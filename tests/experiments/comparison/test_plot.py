@@ -7,6 +7,7 @@ import pytest
 from foundation_lab import Backend, Simulation, Workload, exponential, lab, poisson
 from foundation_lab.analytics.run_figures.outcome import Outcome
 from foundation_lab.charts.drawing.marks import Line, Points
+from foundation_lab.charts.palette import BLUE, translucent
 from foundation_lab.charts.shapes.scale import calls_for_logarithms
 from foundation_lab.errors import UnknownName
 from foundation_lab.experiments.comparison import chart_selection
@@ -16,7 +17,14 @@ from foundation_lab.experiments.comparison.plot import (
     on_horizontal_axis,
 )
 from foundation_lab.prose import plain
-from tests.experiments.comparison.by_hand import costs, measured, over_n, results_of, served
+from tests.experiments.comparison.by_hand import (
+    costs,
+    measured,
+    over_n,
+    results_of,
+    served,
+    settings_in,
+)
 from tests.experiments.failing import with_failing_runs
 
 
@@ -93,7 +101,7 @@ def test_own_measure_comes_first_and_a_constant_metric_gets_no_panel():
         return {"waited": run.frame("backend.served")["wait"].mean()}
 
     results = sweep(store, {"slots": [1, 2, 4]}, measure=measure)
-    assert results._card.table.layout().headings[1] == "waited"
+    assert settings_in(results).headings[1] == "waited"
     figure = results.plot()
     assert figure.layout.title.subtitle.text.startswith(
         "store: waited, mean latency and p99 latency by slots"
@@ -153,8 +161,8 @@ def test_single_runs_lie_small_and_pale_behind_their_estimates_in_each_panel():
     assert (list(single.x), list(single.y)) == ([1, 1, 1, 2, 2, 2], [10, 11, 12, 20, 21, 22])
     assert single.texts == ["seed 0", "seed 1", "seed 2"] * 2
     assert [(each.colour, each.marker.size) for each in (single, estimates)] == [
-        ("rgba(0,114,178,0.3)", 4),
-        ("#0072b2", 9),
+        (translucent(BLUE, 0.3), 4),
+        (BLUE, 9),
     ]
     assert (list(estimates.x), list(estimates.y)) == ([1, 2], [11, 21])
     half = 4.303 / 3**0.5  # Student's t with two degrees of freedom
@@ -320,15 +328,15 @@ def test_a_constant_metric_keeps_its_panel_if_it_is_named_alone_or_measured_once
 
 def test_a_page_plots_the_first_four_measures_and_variants_as_rows():
     page = over_n(*(measured(a=n, b=n, c=n, d=n, e=n) for n in (1, 2, 3))).view()
-    assert page._title == "shop: a, b, c and d by n"
-    assert page._title in page._repr_html_()
-    assert over_n(served(own=1), served(own=2)).view()._title == "shop: own by n"
+    assert (page._title, page._chart().title) == ("shop: sweep of n", "shop: a, b, c and d by n")
+    assert "b, c and d by n" in page._repr_html_()
+    assert over_n(served(own=1), served(own=2)).view()._chart().title == "shop: own by n"
     both = over_n(served(own=1), served(mean=1, own=2)).view()  # the verdict speaks of both
-    assert both._title == "shop: own and mean latency by n"
+    assert both._chart().title == "shop: own and mean latency by n"
     variants = results_of([{"variant": None}, {"variant": "x"}], [[measured(a=1)]] * 2).view()
     assert variants._title == "shop: which change helped?"
-    assert "<img" not in variants._repr_html_()
-    assert over_n(measured(a=1)).view()._title == "shop"
+    assert variants._chart().panels[0].y.tick_labels == ["baseline", "x"]
+    assert over_n(measured(a=1)).view()._title == "shop: sweep"
 
 
 def test_latencies_take_the_unit_of_the_shortest_that_has_a_value():

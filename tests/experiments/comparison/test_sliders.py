@@ -6,13 +6,13 @@ import numpy as np
 import pytest
 from bs4 import BeautifulSoup
 
-from foundation_lab.analytics.run_figures.outcome import Outcome
+from foundation_lab.analytics.run_figures.outcome import Outcome, Window
 from foundation_lab.analytics.streams.account import idle
 from foundation_lab.experiments.comparison.grid import grid_of
 from foundation_lab.experiments.results import Results, Runs
 from foundation_lab.recording.aggregates.sketch import Sample
 from tests.cli.running import command_line
-from tests.experiments.comparison.by_hand import rows_in, slider_panel
+from tests.experiments.comparison.by_hand import rows_in, settings_in, slider_panel
 from tests.experiments.failing import with_failing_runs
 from tests.experiments.made_up import shifted
 from tests.experiments.models import shop, sweep_here
@@ -36,7 +36,7 @@ def served(slots, rate, seed):
     """Return a run of 120 s whose latency is 1 / slots, and in which `rate` % fail after 60 s."""
     noise = np.random.default_rng([slots, rate, seed]).integers(0, 20, 60).tolist()
     failed = [(rate - noise[n]) * (n >= 30) for n in range(60)]
-    windows = [(2 * n, 2 * n + 2, 100, 100 - failed[n], 100, failed[n]) for n in range(60)]
+    windows = [Window(2 * n, 2 * n + 2, 100, 100 - failed[n], 100, failed[n]) for n in range(60)]
     latencies = np.linspace(0, 1 / slots, 1001)[1:] * (1 + seed / 1000)
     return Outcome(
         digest="d",
@@ -62,7 +62,7 @@ def test_each_position_has_the_figures_of_its_setting():
     settings = slider_panel(costs().view()).select(".setting")
     values = [rows_in(each)[0][1].partition(" ")[0] for each in settings]
     assert values == ["11", "—", "21", "26", "31", "36"]
-    assert rows_in(settings[5]) == [["cost", "36 [33.5, 38.5]", "21", "+15", "higher"]]
+    assert rows_in(settings[5]) == [["cost", "36 [33.5, 38.5]", "21", "+15 ▲ 71 %", "higher"]]
     assert "3 failed, the first with ValueError" in settings[1].text
     assert [not each.has_attr("hidden") for each in settings].index(True) == 2
 
@@ -71,13 +71,15 @@ def test_each_position_has_the_figures_of_its_setting():
 def test_baseline_can_be_chosen_and_keeps_the_order_of_the_values():
     panel = slider_panel(costs().view(baseline={"size": 3, "kind": MARKUP}))
     assert [each["value"] for each in panel.select("input")] == ["2", "1"]
-    assert rows_in(panel.select_one(".setting"))[0][2:] == ["36", "-25", "lower"]
+    assert rows_in(panel.select_one(".setting"))[0][2:] == ["36", "-25 ▼ 3.3×", "lower"]
 
 
 def test_difference_that_may_be_chance_among_many_is_not_marked():
     results = sweep_here(lambda seed, x: x and shifted(0.04, seed), {"x": [0, 1, 2]}, seeds=4)
     marks = [row[-1] for row in rows_in(slider_panel(results.view()))]
-    assert marks == ["", "needs more seeds", "needs more seeds"]
+    assert marks == ["", "possibly higher", "possibly higher"]
+    in_table = [row[1].partition("(")[2] for row in settings_in(results).rows]
+    assert [each.removesuffix(")") for each in in_table] == marks
 
 
 @pytest.mark.parametrize(
@@ -112,14 +114,14 @@ def test_sweep_from_its_folder_has_the_same_page(tmp_path):
 def test_view_says_what_it_leaves_out(monkeypatch):
     many = sweep_here(lambda seed, x: {f"m{n}": x for n in range(13)}, {"x": [1, 2]}, seeds=1)
     assert "1 further metric" in slider_panel(many.view()).text
-    monkeypatch.setattr("foundation_lab.experiments.comparison.view.MOST_SETTINGS", 1)
+    monkeypatch.setattr("foundation_lab.experiments.comparison.view.MOST_SLIDER_SETTINGS", 1)
     assert (slider_panel(many.view()), "Sliders need at most" in str(many.view())) == (None, True)
 
 
-def test_48_settings_take_less_than_200_kilobytes():
+def test_48_settings_take_less_than_400_kilobytes_with_their_chart():
     view = requests(range(1, 7), range(20, 100, 10)).view()
     assert len(slider_panel(view).select(".setting")) == 48
-    assert len(view._repr_html_().encode()) < 200_000
+    assert len(view._repr_html_().encode()) < 400_000
 
 
 # -- Terminal and page -----------------------------------------------------------------------------
@@ -135,8 +137,10 @@ def test_terminal_and_page_agree_on_every_figure_and_mark(tmp_path, command, see
     done = command_line(name, shop(tmp_path), *options, folder=tmp_path, COLUMNS="200")
     page = BeautifulSoup((tmp_path / "page.html").read_text("utf-8"), "html.parser")
     lines = [re.split(" {2,}", line.strip()) for line in done.stdout.splitlines()]
+    for mark in page.select("#metrics .mark"):  # a terminal has only its arrow
+        mark.string = mark.text[0]
     rows = [[*filter(None, row[1:])] for row in rows_in(page.select_one("#metrics"))]
-    marks = {any(cell.endswith("*") for cell in row) for row in rows}
+    marks = {any(cell.endswith(("▲", "▼")) for cell in row) for row in rows}
     assert marks == {False, True}
     assert all(row in lines for row in rows)
 
@@ -166,6 +170,14 @@ def test_sliders_follow_the_keyboard_in_a_page_and_stay_apart_in_a_notebook(tmp_
             cell for row in rows_in(slider_panel(view).select(".setting")[1]) for cell in row
         ]
         assert page.locator(".setting:visible td").all_inner_texts() == expected
+        # A ring surrounds this setting's dot in each panel, and a frame its chart over time.
+        rings = page.locator("#plot .chosen")
+        assert rings.count() == page.locator("#plot .panel").count()
+        before = rings.first.bounding_box()
+        page.get_by_role("slider", name="slots").press("End")
+        assert rings.first.bounding_box()["x"] > before["x"] + 100
+        framed = page.locator("#over-time .panel:has(.chosen)")
+        assert "slots=2, rate=80" in framed.get_attribute("aria-label")
         for width in (700, 1400):
             page.set_viewport_size({"width": width, "height": 800})
             assert page.evaluate(FLAWS) == []
@@ -177,6 +189,7 @@ def test_sliders_follow_the_keyboard_in_a_page_and_stay_apart_in_a_notebook(tmp_
         chosen = notebook.locator(".sliders b").all_inner_texts()
         assert chosen == ["2", "plain", "1", "30", "2", MARKUP]
         assert notebook.locator(".setting:visible td.number").nth(-3).inner_text().startswith("26 ")
+        assert notebook.locator(".fl-view").first.locator(".chosen").count() == 1
     assert problems == []
 
 

@@ -1,15 +1,16 @@
 """The tables that the cells of a notebook show."""
 
 import numpy as np
+from bs4 import BeautifulSoup
 
 from foundation_lab import lab
 from foundation_lab.recording.aggregates.sketch import Sample
 from tests.experiments.made_up import results_of, simulated
-from tests.reporting.views.reading import parsed, text_of
 
 
 def cells(html):
-    return [[text_of(cell) for cell in row] for row in parsed(html.replace("<br>", " ")).iter("tr")]
+    rows = BeautifulSoup(html, "html.parser").select("tr")
+    return [[cell.text for cell in row.select("th, td")] for row in rows]
 
 
 def test_cell_of_a_sweep_has_units_and_marks():
@@ -20,12 +21,10 @@ def test_cell_of_a_sweep_has_units_and_marks():
         ["success", "n=0", "15.8 %", ""],
         ["", "n=1", "16 %", "+0.2 %"],
         ["mean", "n=0", "1.31 s", ""],
-        ["", "n=1", "14 ms", "-1.3 s *"],
+        ["", "n=1", "14 ms", "-1.3 s ▼ 94×"],
     ]
     assert "seeds=20" in shown
-    assert (
-        "A * marks a value that differs from the first row by more than 5 percentage points"
-    ) in shown
+    assert "differs from the first row by more than 5 percentage points" in shown
 
 
 def test_single_runs_have_their_exact_percentile_and_not_that_of_the_sketch():

@@ -30,14 +30,14 @@ def text(view):
 
 def test_view_names_the_settings_that_end_the_failure():
     shown = text(sweep_here(outage, {"ends": [60, 30, 70]}, seeds=[1, 4, 10]).view())
-    assert "ends=3091.7 % (better)100 % (better)" in shown
+    assert "ends=3091.7 % ▲ 50 points100 % ▲ 100 points" in shown
     assert "35 to 50 %" in shown
-    assert "(worse)" not in shown
+    assert "% ▼" not in shown
 
 
 @pytest.mark.parametrize(("ends", "verdict"), [(0, "better"), (60, "lower")])
 def test_latency_is_not_called_better_if_most_requests_fail(ends, verdict):
-    shown = text(sweep_here(outage, {"ends": [ends], "latency": [1.0, 0.5]}, seeds=1).view())
+    shown = str(sweep_here(outage, {"ends": [ends], "latency": [1.0, 0.5]}, seeds=1).view())
     assert f"500 ms ({verdict})" in shown
     assert "One seed" in shown
 
@@ -64,16 +64,16 @@ def test_page_names_the_changes_of_variants_and_shows_the_figures_of_single_runs
     results = sweep_here(shop(tmp_path, faults), vary, seeds=1, keep="events")
     view, (p99,) = results.view(), results.metrics("p99")
     assert "horizon=2.0, error_rate=0.5" in text(view)
-    assert "success rate in the last tenth" in text(view)
+    assert "success rate at the end (last tenth)" in text(view)
     assert all(p99.text(value) in text(view) for value in results.frame["p99"])
     boxes = (one for one in successes_over_time(results).guides if isinstance(one, Box))
     assert [(one.name, one.start.x, one.end.x) for one in boxes] == [("outage", 1, 2)] * 2
 
 
 def test_table_marks_every_difference():
-    shown = text(sweep_here(lambda seed, x: x, {"x": range(9)}, seeds=2).view())
+    shown = str(sweep_here(lambda seed, x: x, {"x": range(9)}, seeds=2).view())
     assert shown.count("(higher)") == 8
-    assert "differ significantly" in shown
+    assert "significant differences" in shown
 
 
 def test_page_counts_runs_without_a_value():
@@ -89,7 +89,7 @@ def test_page_of_a_clients_metric_leaves_out_the_requests_of_others():
         return sim
 
     results = sweep_here(model, {"ends": [60, 0]}, seeds=1)
-    assert "(better)" in text(results.view("web.success"))
+    assert "(better)" in str(results.view("web.success"))
     assert "No setting differs" in text(results.view("app.success"))
     assert max(successes_over_time(results).marks[-1].y) == pytest.approx(2)
 
@@ -98,7 +98,7 @@ def test_plot_has_the_metric_that_differs_although_it_is_the_last():
     def ward(seed, beds):
         return dict.fromkeys(["a", "b", "c", "d"], seed) | {"stay": 100 / beds + seed}
 
-    assert "stay" in sweep_here(ward, {"beds": [1, 2]}, seeds=3).view()._title
+    assert "stay" in sweep_here(ward, {"beds": [1, 2]}, seeds=3).view()._chart().title
 
 
 def test_workbook_has_the_objectives_and_the_numbers_of_the_frames(tmp_path):
@@ -127,7 +127,7 @@ def test_interrupted_sweep_states_the_seeds_that_ran():
     for runs in results.runs:
         runs.seeds = list(range(300))
     figure, best = results.plot(), results.best("cost", direction="min")
-    for shown in (results.cautions[0], results.footer, best.footer):
+    for shown in (results.cautions[0], best.cautions[0]):
         assert "after 2 to 3 seeds" in shown
     for each in (figure, best.plot()):
         assert "estimates from 2 to 3 seeds" in each.layout.title.subtitle.text.replace("<br>", " ")

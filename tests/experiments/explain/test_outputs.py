@@ -43,7 +43,7 @@ def test_the_report_of_a_run_has_the_explanation(suffix, tmp_path):
     text = lab.report(charged_twice(), tmp_path / f"run.{suffix}").read_text("utf-8")
 
     assert "How the rule was violated" in text
-    assert "which needs 2 of 3 faults" in text
+    assert "Of 3 faults" in text
     assert "ram.paid.3 lost" in text
 
 

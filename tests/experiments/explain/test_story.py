@@ -32,14 +32,17 @@ def test_it_names_the_needed_faults_and_no_bystander(explanation):
     assert explanation.faults == [LOST_REPLY, CRASH]
     assert explanation.rule == "charged once"
     assert explanation.headline == (
-        "`charged once` is violated at 3.550 s, which needs 2 of 3 faults."
+        "`charged once` is violated at 3.550 s. Of 3 faults, `shop | bank` partition at 3.06 s and "
+        "`bank` crashing at 3.2 s suffice."
     )
+    assert [each.value for each in explanation._card.figures] == ["3.550 s", "2"]
+    assert explanation._title.startswith("payments")
     assert not explanation.cautions
 
 
 def test_the_needed_faults_alone_break_the_rule(explanation):
     again = lab.explain(quiet_run(payments, *explanation.faults))
-    assert again.headline.endswith("which needs both faults.")
+    assert again.headline.endswith("at 3.550 s. Without any one of them, it holds.")
 
 
 def test_the_steps_show_the_bug_in_order(explanation):

@@ -36,7 +36,9 @@ def test_command_gives_the_rows_of_python_and_writes_a_report(tmp_path):
     )
     assert found.frame["verdict"].to_list() == ["limit missed", "tolerated"]
     assert json.loads(done.stdout)["faults"] == found.frame.to_dicts()
-    assert "missed: 1 s" in (tmp_path / "runs/first_run-faults/faults.html").read_text("utf-8")
+    assert "limit missed from 1 s" in (tmp_path / "runs/first_run-faults/faults.html").read_text(
+        "utf-8"
+    )
 
     shown = command_line(*ARGUMENTS, *chosen, "--report", "faults.md", folder=tmp_path).stdout
     assert found.headline in shown
@@ -85,4 +87,4 @@ def test_incomplete_search_does_not_succeed(trouble, code, headline, tmp_path):
     options = ["--until", 4, "--schedules", 5, "--workers", 0]
     done = command_line("fault-sweep", "flaky.py:model", *options, folder=tmp_path)
     assert done.returncode == code
-    assert done.stdout.startswith(headline)
+    assert done.stdout.splitlines()[1].startswith(headline)

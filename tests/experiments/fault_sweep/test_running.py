@@ -178,24 +178,23 @@ def test_long_search_states_its_size_and_keeps_its_rows_after_ctrl_c(capsys, mon
     assert "very" not in some.headline
 
 
-def test_heat_map_has_each_verdict_in_its_cell(found):
-    (heat,) = found.plot().data
-    cells = {
-        (y, x): heat.z[row][column]
-        for row, y in enumerate(heat.y)
-        for column, x in enumerate(heat.x)
-    }
-    assert (cells["db", "crash"], cells["db", "pause"]) == (2, 0)
-    assert sum(value == value for value in cells.values()) == len(found.frame)  # noqa: PLR0124
+def test_chart_has_a_bar_for_each_fault_with_its_verdicts(found):
+    rows = {bars.name: set(bars.y) for bars in found.plot().data}
+    assert "db crash" in rows["limit missed"]
+    assert "db pause" in rows["tolerated"] - rows["limit missed"]
+    assert len(set.union(*rows.values())) == len(found.frame)
     hung = swept(
         kiosk, fl.Partition(service="db"), durations=[0.1, 1], at_most={"error_rate": 0.001}
     )
-    assert [*hung.plot().data[0].text[0]] == ["missed: 100 ms<br>stays down: 1 s"]
+    assert [(bars.name, *bars.labels) for bars in hung._chart().marks] == [
+        ("limit missed", "from 100 ms"),
+        ("not recovered", "from 1 s"),
+    ]
 
 
 def test_display_has_the_test_the_limits_and_only_the_broken_rows(found):
     assert found.frame["test"][0] in str(found)
-    assert "error_rate at most 2 %" in str(found)
+    assert "error rate ≤ 2 %" in str(found)
     assert (
         len(found._card.table.displayed_rows) == len(found.frame.filter(verdict="limit missed")) > 0
     )
@@ -204,7 +203,6 @@ def test_display_has_the_test_the_limits_and_only_the_broken_rows(found):
         "crash",
         "limit missed",
         "2 s",
-        "—",
         "1 of 1",
         "web.error_rate",
     ]

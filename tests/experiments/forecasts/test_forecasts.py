@@ -64,7 +64,7 @@ def test_a_model_that_missed_its_traces_says_so_and_has_a_wide_range(model):
     results = swept(path)
     row = results.summary("mean").row(0, named=True)
     assert (row["range_low"], row["range_high"]) == pytest.approx((0.95 / 1.5, 1.1 * 1.5))
-    assert results.cautions[0] == "Caution: It misses."
+    assert results.cautions[0] == "It misses."
     assert "from 37 % faster to 65 % slower" in " ".join(
         command("compare", path, "--seeds", 2).split()
     )
@@ -213,7 +213,7 @@ def test_a_caution_is_repeated_where_it_applies(model, caution, vary, applies):
 
 def test_load_far_beyond_the_traces_gets_a_caution(model):
     (caution,) = swept(model(API.replace("4", "null")), {RATE: [2, 3, 4]}).cautions
-    assert caution.startswith("Caution (rate=4): Services have far more requests in progress")
+    assert caution.startswith("With rate=4: Services have far more requests in progress")
 
 
 def test_the_page_has_ranges_resources_collapses_and_cautions(model):
@@ -222,7 +222,7 @@ def test_the_page_has_ranges_resources_collapses_and_cautions(model):
         ">950 ms to 1.1 s<",
         "workers of api, 49 %",
         ">100 % (3 of 3 runs)<",
-        "Caution (flood): Beware of &lt;b&gt;.",
+        "With flood: Beware of &lt;b&gt;.",
     ):
         assert text in page
 
@@ -253,7 +253,12 @@ def test_compare_prints_them_too(model, seeds, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     path = model(caution="when: busier")
     printed = command("compare", path, "--seeds", seeds)
-    for text in ("950 ms to 1.1 s", "workers of api, 49 %", "100 % (", "(flood): Beware of <b>."):
+    for text in (
+        "950 ms to 1.1 s",
+        "workers of api, 49 %",
+        "100 % (",
+        "With flood: Beware of <b>.",
+    ):
         assert text in printed
     data = json.loads(command("compare", path, "--seeds", seeds, "--json"))
     assert [each["collapsed"] for each in data["trust"]] == [0, 1]

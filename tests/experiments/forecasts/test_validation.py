@@ -164,4 +164,4 @@ def test_share_of_the_requests_that_were_not_simulated_is_rounded(lacking, share
     period, unknown = {"web": Period(5, 500, figures)}, {"admin": Period(1, lacking, figures)}
     results = lab.sweep(small("learned={format: 1}"), until=0.1, seeds=1, workers=0)
     cautions = Checked(results, period, period, unknown, users=3).cautions
-    assert [each.partition(" of the")[0] for each in cautions] == [f"Caution: {x}" for x in share]
+    assert [each.partition(" of the")[0] for each in cautions] == list(share)

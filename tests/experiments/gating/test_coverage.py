@@ -212,7 +212,11 @@ def test_spans_of_an_application_count_unless_they_are_inside_others():
 
 def test_search_rejects_a_value_that_meets_a_latency_by_losing_work():
     options = {"until": 40, "workers": 0, "progress": False}
-    assert lab.find(uploads, "loses", [4, 0], "jobs.p99", at_most=5, **options).value == 0
+    found = lab.find(uploads, "loses", [4, 0], "jobs.p99", at_most=5, **options)
+    assert found.value == 0
+    # Every run is within the limit, so the row must say why it is a miss.
+    rows = [row[-2:] for row in found._card.table.layout().rows]
+    assert [list(row) for row in rows] == [["5 of 5", "missed: work was lost"], ["20 of 20", "met"]]
 
 
 def test_search_does_not_reject_a_value_for_a_loss_that_may_be_chance():

@@ -53,13 +53,19 @@ def test_gate_passes_only_if_every_run_is_within_the_limits():
     failed = gate(waiting, seeds=4, at_most={"wait": 2}, at_least={"wait": 0})
     assert not failed
     assert str(failed).splitlines() == [
-        "waiting failed: 1 of 2 objectives not met in at least one run.",
+        "`waiting` · 4 runs · 4 seeds · `wait` ≤ 2 · `wait` ≥ 0",
+        "waiting failed: 1 of 2 objectives not met in 1 of 4 runs.",
+        (
+            "Seeds passed: 3 of 4 (✗ 1 failed) · Worst `wait`: 3 (✗ missed limit ≤ 2) · "
+            "Worst `wait`: 0 (✓ met limit ≥ 0)"
+        ),
         "",
+        "Objectives",
         "objective        verdict  runs met  observed  seeds not met",
         "wait at most 2   missed     3 of 4  0 to 3    3",
         "wait at least 0  met        4 of 4  0 to 3",
     ]
-    assert repr(failed).splitlines()[1:] == ["wait at most 2: missed with seed 3, 0 to 3"]
+    assert repr(failed).splitlines()[1] == "wait at most 2: missed with seed 3, 0 to 3"
     assert ">3 of 4</td>" in failed._repr_html_()
 
 
@@ -135,7 +141,7 @@ def test_users_text_stays_text_in_both_summaries():
     model.__name__ = f"`{MARKUP}\n"
     verdicts = gate(model, seeds=2, at_most={MARKUP: 0})
     page = rendered(verdicts.markdown())
-    assert [each.tag for each in page] == ["h3", "table", "pre"]
+    assert [each.tag for each in page] == ["h3", "p", "p", "pre", "h4", "table"]
     assert page.find("h3/code").text == f"`{MARKUP} "
     row = ["".join(cell.itertext()) for cell in page.iter("td")]
     assert row == [f"{MARKUP} at most 0", "missed", "0 of 1", "1", "0"]

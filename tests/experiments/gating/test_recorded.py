@@ -27,7 +27,7 @@ def test_limits_and_objectives_of_an_application(runs, limit, is_met):
     ):
         assert (bool(verdicts), verdicts.name, verdicts.cautions) == (is_met, "application", [])
         assert verdicts.frame.select("value", "met").rows() == [(0.25, is_met)]
-        assert str(verdicts).splitlines()[2].split() == ["objective", "verdict", "observed"]
+        assert list(verdicts._card.table.layout().headings) == ["objective", "verdict", "observed"]
         assert repr(pickle.loads(pickle.dumps(verdicts))) == repr(verdicts)
     assert runs[0].facts.function is None
 

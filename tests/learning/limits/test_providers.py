@@ -134,7 +134,7 @@ def test_busy_provider_without_a_limit_gets_none(seed):
 
 def test_refusals_are_counted():
     counted = "The provider of small, large refused 24 of 264 attempts"
-    assert cautions(learned(slots=2, refuses=True)).startswith(f"Caution: {counted}")
+    assert cautions(learned(slots=2, refuses=True)).startswith(counted)
     assert "refused" not in repr(learned(slots=2))
 
 

@@ -3,17 +3,19 @@
 from __future__ import annotations
 
 import math
-from dataclasses import KW_ONLY, dataclass
+from dataclasses import KW_ONLY, dataclass, replace
 from functools import cached_property
 from typing import TYPE_CHECKING, Final
 
 import polars as pl
 
 from foundation_lab.analytics.judging.limits import Limit
+from foundation_lab.documents.blocks import KeyFigure
 from foundation_lab.documents.card import Card
 from foundation_lab.documents.frames import with_units
 from foundation_lab.documents.result import Result
 from foundation_lab.documents.table import Column, Table
+from foundation_lab.experiments.display import figure_of, marked_if_partial, named
 from foundation_lab.experiments.fault_sweep.result import row_of, with_test
 from foundation_lab.experiments.fault_sweep.wording import PARTIAL
 from foundation_lab.prose import Note, code, sentence
@@ -24,7 +26,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
 
     from foundation_lab.charts.drawing.chart import Chart
-    from foundation_lab.documents.blocks import Block
+    from foundation_lab.documents.blocks import Block, Context
     from foundation_lab.experiments.fault_sweep.regression import GateCall
     from foundation_lab.experiments.fault_sweep.runner import Models
     from foundation_lab.experiments.fault_sweep.schedules.search import Hit, ScheduleSearch
@@ -40,7 +42,8 @@ _SCHEMA: Final = {
     **dict.fromkeys(("defect", "test"), pl.String),
 }
 
-_NO_PROOF: Final = "a search that finds nothing is no proof: a rare bug may need more schedules"
+_NO_PROOF: Final = "other schedules or seeds may still break a rule"
+_SHRUNK: Final = "a random schedule that breaks a rule is shrunk to the faults that it needs"
 
 
 @dataclass(frozen=True)
@@ -73,10 +76,8 @@ class FaultSchedules(Result):
     runs: int
     interrupted: bool
     _planned: int
-    _setting: Sequence[str]
+    _context: Context
     _cautions: Sequence[str]
-
-    _title = "Fault schedules"
 
     @cached_property
     def frame(self) -> pl.DataFrame:
@@ -136,14 +137,31 @@ class FaultSchedules(Result):
             Column("schedules", frame["schedules"], COUNT),
             *(Column(key, frame[key], TEXT, is_displayed=False) for key in ("defect", "test")),
         ]
-        scope = f"{count_text(self.schedules, 'schedule')}, {count_text(self.runs, 'run')}"
         return Card(
             sentence(self._headline()),
-            Table(columns, name="fault schedules"),
-            [*self._setting, scope, *([] if self._rows else [_NO_PROOF])],
+            Table(columns, name="fault schedules", title="Broken rules"),
+            [_SHRUNK] if self._rows else [],
             self._cautions,
             findings=list(self._findings()),
+            context=self._context,
+            figures=list(self._figures()),
         )
+
+    def _figures(self) -> Iterator[KeyFigure]:
+        tried = f"of {self.schedules:,} tried"
+        if not self._rows:
+            yield KeyFigure("schedules that break a rule", "0", tried)
+            return
+        first = self._rows[0]
+        label = f"schedules that break {code(first.name)}"
+        yield KeyFigure(label, f"{first.schedules:,}", tried, "bad")
+        bound = "" if first.hit.is_minimal else "at most "
+        seed = f"with seed {first.hit.probe.seed}"
+        yield KeyFigure("faults needed", f"{bound}{len(self.schedule(0)):,}", seed)
+        if math.isfinite(first.hit.time):
+            yield KeyFigure("broken at", duration_text(first.hit.time), seed)
+        if self._rows[1:]:
+            yield KeyFigure("rules broken", f"{len(self._rows):,}")
 
     def _headline(self) -> str:
         tried = count_text(self.schedules, "schedule")
@@ -167,6 +185,7 @@ class FaultSchedules(Result):
 
     def _findings(self) -> Iterator[str]:
         if not self._rows:
+            yield _NO_PROOF
             return
         if text := self._rows[0].hit.text:
             yield text
@@ -174,8 +193,13 @@ class FaultSchedules(Result):
         else:
             yield f"to see why, call {code('lab.impact(result.recording(0))')}"
 
+    @property
+    def _title(self) -> str:
+        return named(self.name, "fault schedules")
+
     def _blocks(self) -> Sequence[Block]:
-        return with_test(self._card, [row.test for row in self._rows])
+        blocks = self._card.blocks(figure_of(self._chart, self.name))
+        return with_test(blocks, [row.test for row in self._rows])
 
     def _chart(self, row: int = 0) -> Chart:
         """Return the faults of a row over time, in a lane for each target."""
@@ -187,9 +211,10 @@ class FaultSchedules(Result):
         finding = f"{code(found.name)} breaks with seed {found.hit.probe.seed}"
         if math.isfinite(found.hit.time):
             finding += f" at {duration_text(found.hit.time)}"
-        if self.interrupted:
-            finding = f"{sentence(PARTIAL)} {finding}"
-        return timeline(self.schedule(row), self._call.timing, finding, found.hit.time)
+        chart = timeline(self.schedule(row), self._call.timing, finding, found.hit.time)
+        if not found.hit.is_minimal:
+            chart = replace(chart, notes=("some of these faults may not be needed", *chart.notes))
+        return marked_if_partial(chart, is_interrupted=self.interrupted)
 
 
 def rows_of(search: ScheduleSearch, call: GateCall, text_of: Callable[[Limit], str]) -> list[Row]:

@@ -309,6 +309,7 @@ def test_ctrl_c_keeps_what_was_found(found, is_shrinking):
         some = searched(till, 20, overrides=BUG if is_shrinking else {}, progress=ctrl_c)
     assert (bool(some), some.interrupted) == (False, True)
     assert some.headline.startswith("Partial result")
+    assert not is_shrinking or some._chart().finding.startswith("Partial result")
     assert f"after {some.runs} runs" in str(warned.pop(RunInterrupted).message)
     if is_shrinking:
         title = some.plot().layout.title
