@@ -10,5 +10,6 @@ Nothing here knows what is being reported. Start with `result` and `blocks`.
 - `files`: writes a document in the format that its path names.
 - `sections`: converts an author's text, dataframes and figures to blocks.
 - `author_markdown`, `foreign_html`: make an author's text and others' HTML safe to embed.
+- `author_cells`: an author's text for a workbook.
 - `view`: an interactive figure that can be saved on its own.
 """

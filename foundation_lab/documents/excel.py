@@ -8,12 +8,12 @@ from __future__ import annotations
 import io
 import math
 import re
+from dataclasses import replace
 from datetime import date
 from decimal import Decimal
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
-from foundation_lab.documents import sheets, text as plain_text
-from foundation_lab.documents.author_markdown import html_of
+from foundation_lab.documents import author_cells, sheets, text as plain_text
 from foundation_lab.documents.blocks import (
     METHOD_TITLE,
     Context,
@@ -25,7 +25,6 @@ from foundation_lab.documents.blocks import (
     Section,
     without_figures,
 )
-from foundation_lab.documents.foreign_html import visible_text
 from foundation_lab.documents.order import in_reading_order
 from foundation_lab.documents.sheets import cut_to
 from foundation_lab.documents.table import Table
@@ -71,6 +70,7 @@ _TINY: Final = 1e-4
 _STYLES: Final[dict[str, dict[str, Any]]] = {
     "heading": {"bold": True, "text_wrap": True, "valign": "top"},
     "prose": {"text_wrap": True, "valign": "top", "align": "left"},
+    "verdict": {"bold": True, "text_wrap": True, "valign": "top", "align": "left"},
     "date": {"num_format": "yyyy-mm-dd hh:mm:ss"},
     COUNT: {"num_format": "#,##0"},
     "number": {"num_format": "#,##0.000"},
@@ -81,13 +81,22 @@ _STYLES: Final[dict[str, dict[str, Any]]] = {
 }
 
 
+class _Entry(NamedTuple):
+    """A text or a table, and the nearest heading above it."""
+
+    heading: str
+    content: str | Table
+    style: str = "prose"
+    is_authors: bool = False
+
+
 def render(
     title: str, blocks: Sequence[Block], *, numbers: bool = True, is_report: bool = True
 ) -> bytes:
     """Return a document as a workbook. The same content gives the same bytes.
 
     Args:
-        title: The title, which ends the first sheet.
+        title: The title, which begins the first sheet.
         blocks: The content.
         numbers: Whether measurements are numbers, or else the text that other formats show.
         is_report: Whether a later report may replace the file, as long as nobody has edited it.
@@ -101,44 +110,59 @@ def render(
         raise MissingExtra.of("xlsxwriter", "excel") from error
     content = io.BytesIO()  # XlsxWriter would hide errors of the disk in exceptions of its own
     options = {"nan_inf_to_errors": True, "in_memory": True, "remove_timezone": True}
-    texts: dict[str, list[str]] = {}
-    tables: list[tuple[str, Table]] = []
-    for heading, item in _contents(in_reading_order(blocks), title):
-        if isinstance(item, Table):
-            tables.append((item.name or heading, item))
-        elif item:
-            texts.setdefault(heading, []).append(item)
-    texts.setdefault("Report", []).append(title)
-
-    first, *names = _sheet_names(["answer", *(name for name, _ in tables)])
+    entries = list(_entries(in_reading_order(blocks), "", numbers=numbers))
+    tables = _tables(entries)
+    wanted = (table.name or entries[at].heading or title for at, table in tables.items())
+    first, *names = _sheet_names(["answer", *wanted])
+    for at, name in zip(tables, names, strict=True):  # an author's text may refer to the table
+        text = f"See the sheet “{name}”." if entries[at].is_authors else ""
+        entries[at] = entries[at]._replace(content=text)
     spread = sheets.as_numbers if numbers else sheets.as_text
     with xlsxwriter.Workbook(content, options) as book:
         book.set_properties({"created": DOCUMENT_DATE, "author": REPORT_AUTHOR * is_report})
         styles = {name: book.add_format(style) for name, style in _STYLES.items()}
-        _write_texts(book.add_worksheet(first), texts, styles)
-        for name, (_, table) in zip(names, tables, strict=True):
+        _write_texts(book.add_worksheet(first), title, entries, styles)
+        for name, table in zip(names, tables.values(), strict=True):
             _write_table(book.add_worksheet(name), spread(table), styles)
     return content.getvalue()
 
 
-def _contents(blocks: Sequence[Block], heading: str) -> Iterator[tuple[str, str | Table]]:
-    """Yield each text and each table that has rows, with the nearest heading above it."""
+def _entries(blocks: Sequence[Block], heading: str, *, numbers: bool) -> Iterator[_Entry]:
+    """Yield each text, and each table that has rows."""
     for block in without_figures(blocks):
         match block:
             case Section():
-                yield from _contents(block.blocks, block.title or heading)
-            case Table(has_sheet=True) if len(block):
-                yield block.title or heading, block
-            case Context() | KeyFigures():
-                yield heading, plain(block.text)
+                for entry in _entries(block.blocks, block.title or heading, numbers=numbers):
+                    yield entry._replace(is_authors=entry.is_authors or block.is_authors)
             case Paragraph(role=Role.METHOD):
-                yield METHOD_TITLE, plain(block.text)
-            case Paragraph():
-                yield heading, plain(plain_text.labelled(block))
-            case Listing(text):
-                yield heading, text
-            case Prose():
-                yield heading, visible_text(html_of(block))
+                yield _Entry(METHOD_TITLE, plain(block.text))
+            case Paragraph(role=Role.HEADLINE):
+                yield _Entry(heading or "Verdict", plain(block.text), "verdict")
+            case _:
+                yield from (_Entry(heading, part) for part in _parts(block, numbers=numbers))
+
+
+def _parts(block: Block, *, numbers: bool) -> Iterator[str | Table]:
+    match block:
+        case Table(has_sheet=True) if len(block):
+            yield replace(block, name=block.name or block.title)
+        case Context():
+            yield plain(block.text)
+        case KeyFigures():
+            yield from (plain(KeyFigures([each]).text) for each in block.shown)
+        case Paragraph():
+            yield plain(plain_text.labelled(block))
+        case Listing(text):
+            yield text
+        case Prose():
+            yield from author_cells.parts_of(block, numbers=numbers)
+
+
+def _tables(entries: Sequence[_Entry]) -> dict[int, Table]:
+    """Return the tables by their places. The verdict's comes first, even before an author's."""
+    found = {at: each.content for at, each in enumerate(entries) if isinstance(each.content, Table)}
+    ours = [at for at in found if not entries[at].is_authors]
+    return {at: found[at] for at in [*ours[:1], *found]}
 
 
 def _sheet_names(wanted: list[str]) -> list[str]:
@@ -155,14 +179,18 @@ def _sheet_names(wanted: list[str]) -> list[str]:
     return list(names.values())
 
 
-def _write_texts(sheet: Any, texts: dict[str, list[str]], styles: dict[str, Any]) -> None:
+def _write_texts(sheet: Any, title: str, entries: Sequence[_Entry], styles: dict[str, Any]) -> None:
+    """Write a row for each text. A heading stands only beside the first of its texts."""
     sheet.set_column(0, 0, _HEADING_WIDTH)
     sheet.set_column(1, 1, _TEXT_WIDTH)
     sheet.fit_to_pages(1, 0)
-    for row, (heading, paragraphs) in enumerate(texts.items()):
-        text = "\n".join(paragraphs)
+    rows = [_Entry("Report", title, "verdict"), *(each for each in entries if each.content)]
+    for row, entry in enumerate(rows):
+        heading, text = entry.heading, str(entry.content)
+        if row and heading == rows[row - 1].heading:
+            heading = ""
         _write_text(sheet, row, 0, heading, styles["heading"])
-        _write_text(sheet, row, 1, text, styles["prose"])
+        _write_text(sheet, row, 1, text, styles[entry.style])
         lines = max(_lines(heading, _HEADING_WIDTH), _lines(text, _TEXT_WIDTH))
         sheet.set_row(row, min(lines * _LINE_POINTS, _HIGHEST_ROW))
 

@@ -10,11 +10,13 @@ from decimal import Decimal
 import pytest
 
 from foundation_lab.documents import excel
-from foundation_lab.documents.blocks import Listing, Section
+from foundation_lab.documents.blocks import Context, KeyFigure, Listing, Section
+from foundation_lab.documents.card import Card
 from foundation_lab.documents.sheets import as_numbers, as_text
 from foundation_lab.documents.table import Column, Table
 from foundation_lab.units.values import PER_SECOND, SECONDS, SHARE, SLOPE
 from tests.documents.reading import sheets_of
+from tests.documents.sections.formats import workbook_of
 
 
 def read_back(*values):
@@ -48,13 +50,79 @@ def test_text_is_cut_to_the_length_that_excel_counts():
         assert read_back("😀" * 16_384) == ["😀" * 16_383]
 
 
+def test_first_sheet_has_a_row_for_each_part_in_the_order_of_a_page():
+    card = Card(
+        "`web` failed",
+        footer=["method"],
+        cautions=["doubt"],
+        findings=["finding"],
+        context=Context("shop", ["seed 1"]),
+        figures=[KeyFigure("runs", "6"), KeyFigure("`web` failures", "2", "of 90", "bad")],
+    )
+    rows = sheets_of(excel.render("Title", [*card.blocks(), Section("More", [Listing("x")])]))
+    assert rows["answer"] == [
+        ["Report", "Title"],
+        ["", "shop · seed 1"],
+        ["Verdict", "web failed"],
+        ["", "Caution: Doubt."],
+        ["", "web failures: 2 (of 90)"],
+        ["", "Runs: 6"],
+        ["", "Finding."],
+        ["More", "x"],
+        ["How to read this", "Method."],
+    ]
+
+
+ADVICE = """
+## Advice
+9. Read [the runbook][book] or <https://b.test>
+1. Then:
+   - ~~wait~~ ![a graph](graph.png)
+
+| plan | cost | version |
+|---|--:|---|
+| =1+1 | 12 | 1.9 |
+| **b** [c](https://c.test) | 1.5 | 1.10 |
+
+> =SUM(A1)
+
+[book]: https://a.test/book
+"""
+
+
+def test_authors_markdown_keeps_its_numbers_links_and_tables():
+    found = workbook_of(ADVICE)
+    steps = [
+        "9. Read the runbook (https://a.test/book) or https://b.test",
+        "10. Then:",
+        "    • ~~wait~~ [image “a graph” omitted]",
+    ]
+    assert found["answer"][1:] == [
+        ["Advice", "\n".join(steps)],
+        ["", "See the sheet “Advice”."],
+        ["", "> =SUM(A1)"],
+    ]
+    assert found["Advice"] == [
+        ["plan", "cost", "version"],
+        ["=1+1", 12, "1.9"],
+        ["b c (https://c.test)", 1.5, "1.10"],
+    ]
+    assert workbook_of(ADVICE, numbers=False)["Advice"][1] == ["=1+1", "12", "1.9"]
+
+
+def test_table_within_a_list_or_without_rows_is_not_lost():
+    found = workbook_of("1. a\n\n   | n |\n   |---|\n   | 1 |\n2. b\n\n| empty |\n|---|")
+    assert [text for _, text in found["answer"][1:4]] == ["1. a", "See the sheet “Title”.", "2. b"]
+    assert (found["Title"], found["Title 2"]) == ([["n"], [1]], [["empty"]])
+
+
 def test_rows_of_the_first_sheet_are_high_enough_for_their_text():
     facts = {"a" * 24: "b" * 100, "c" * 25: "d", "e": "f" * 201}
     content = excel.render("", [Section(title, [Listing(text)]) for title, text in facts.items()])
     with zipfile.ZipFile(io.BytesIO(content)) as archive:
         sheet = archive.read("xl/worksheets/sheet1.xml").decode()
     assert re.findall(r'<col [^>]*width="(\d+)', sheet) == ["24", "100"]
-    assert re.findall(r'<row r="(\d)"[^>]* ht="(\d+)', sheet) == [("2", "30"), ("3", "45")]
+    assert re.findall(r'<row r="(\d)"[^>]* ht="(\d+)', sheet) == [("3", "30"), ("4", "45")]
 
 
 @pytest.mark.parametrize(

@@ -28,6 +28,7 @@ class Entry(NamedTuple):
 _SECTIONS: Final = (
     Entry(source.context, Medium.ALL),
     Entry(verdicts.opening, Medium.ALL),
+    Entry(verdicts.sheets, Medium.WORKBOOK),
     Entry(lambda request: request.own_sections),
     Entry(analyses.story),
     Entry(analyses.timeline, Medium.PAGE | Medium.CELL),
@@ -37,7 +38,7 @@ _SECTIONS: Final = (
     Entry(verdicts.findings, Medium.ALL),
     Entry(analyses.with_news),
     Entry(verdicts.effects, Medium.ALL),
-    Entry(verdicts.objectives, Medium.ALL),
+    Entry(verdicts.objectives, ~Medium.WORKBOOK),
     Entry(analyses.whole_run, Medium.ALL),
     # These formats have no timeline, which shows most of the details.
     Entry(analyses.details, Medium.MARKDOWN | Medium.WORKBOOK),
@@ -49,7 +50,6 @@ _SECTIONS: Final = (
     Entry(analyses.without_news, is_in_appendix=True),
     Entry(verdicts.notes, is_in_appendix=True),
     Entry(tables.named(MAIN_TABLES[1:]), is_in_appendix=True),
-    Entry(tables.of_faults, Medium.WORKBOOK),
     # The tables of components would swamp a pull request.
     Entry(tables.named(COMPONENT_TABLES), Medium.PAGE | Medium.WORKBOOK, is_in_appendix=True),
     Entry(figures.services, Medium.PAGE, is_in_appendix=True),

@@ -10,7 +10,7 @@ from foundation_lab.prose import Verbatim
 from foundation_lab.recording.failures.cautions import cautions_on_failures
 from foundation_lab.recording.missing_data import gaps_in
 from foundation_lab.reporting.findings.opening import is_minor
-from foundation_lab.reporting.run_report import analyses, source
+from foundation_lab.reporting.run_report import analyses, source, tables
 from foundation_lab.reporting.run_report.request import Medium
 
 if TYPE_CHECKING:
@@ -72,6 +72,13 @@ def objectives(request: Request) -> Iterator[Section]:
         table = replace(verdicts.card.table, title="Service level objectives")
         blocks: list[Block] = [table, Paragraph(verdicts.card.footer, Role.METHOD)]
         yield Section("", blocks, anchor="objectives", tone="good" if verdicts.all_met else "bad")
+
+
+def sheets(request: Request) -> list[Block]:
+    """Return the tables of faults and objectives for a workbook, led by that of the verdict."""
+    if request.verdicts and not request.verdicts.all_met:
+        return [*objectives(request), *tables.of_faults(request)]
+    return [*tables.of_faults(request), *objectives(request)]
 
 
 def notes(request: Request) -> Iterator[Section]:

@@ -150,7 +150,7 @@ def _drain(
         with suppress(Exception):  # the run shares the recorder, whose pending rows hold processes
             engine.sim.recorder.flush()
     if watchdog.is_interrupted:
-        return _Findings(failure="Ctrl-C ended the drain phase")
+        return _Findings(failure="the drain phase was interrupted")
     return found or _Findings(failure=watchdog.cause)
 
 

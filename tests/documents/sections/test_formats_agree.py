@@ -242,7 +242,7 @@ def depths_in(page):
 )
 def test_list_has_the_same_shape_in_every_format(text, depths):
     assert depths_in(page_of(text).html) == depths_in(reader().render(markdown_of(text))) == depths
-    (_, cell), _ = workbook_of(text)["answer"]
+    cell = "\n".join(cell for _, cell in workbook_of(text)["answer"][1:])
     items = [line for line in cell.split("\n") if not line.endswith(":")]
     assert [line.count("    ") for line in items] == depths
 

@@ -37,7 +37,7 @@ def test_a_run_has_numbers_unless_text_is_asked_for(tmp_path):
     assert with_numbers_as_text(text) >= {"overview", "objectives", "percentiles", "impact"}
     assert not with_numbers_as_text(numeric)
     assert list(sheets(numeric)) == list(sheets(text))
-    assert list(sheets(numeric))[:3] == ["answer", "objectives", "overview"]
+    assert list(sheets(numeric))[:4] == ["answer", "impact", "error budget", "objectives"]
     assert sheets(lab.report(run(), tmp_path / "same.xlsx", numbers=True)) == sheets(numeric)
 
     found, exact = records(numeric), lab.percentiles(run()).frame.row(0, named=True)

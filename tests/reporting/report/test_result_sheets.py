@@ -48,9 +48,10 @@ def test_search_has_a_row_per_value(books):
     assert table["estimate"] == pytest.approx(table["value"])
 
 
-def test_sections_precede_the_overview(books):
+def test_sections_follow_the_table_of_the_verdict(books):
     plain, with_sections = (list(book) for book in books)
-    assert with_sections.index("Clients") < with_sections.index("overview")
+    assert with_sections[:2] == plain[:2] == ["answer", "overview"]
+    assert with_sections.index("Clients") < with_sections.index(plain[2])
     assert with_sections[-1] == plain[-1]
     assert books[1]["Clients"] == books[1]["sweep"]
     assert books[1]["clients 2"] == books[0]["clients"]

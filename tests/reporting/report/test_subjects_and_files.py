@@ -109,17 +109,16 @@ def test_workbook_opens_with_the_answer_and_has_own_tables(run, tmp_path):
     frame = pd.DataFrame({"cost": [1.5, None]}, index=pd.Index(["=1+1", "b"], name="plan"))
     own = {"Advice": "Buy **more**.", "Costs/year": [frame, pl.DataFrame({"n": [[1]]})]}
     found = sheets(write_report(run, tmp_path / "r.XLSX", sections=own))
-    assert list(found)[:4] == ["answer", "Costs year", "Costs year 2", "overview"]
+    assert list(found)[:4] == ["answer", "overview", "Costs year", "Costs year 2"]
     sentence = verdict(run, tmp_path)[0].replace("\u00a0", " ")
-    heading, text = found["answer"][1]
-    assert (heading, text.splitlines()[0]) == ("What happened", sentence)
+    assert found["answer"][2] == ["What happened", sentence]
     assert ["Advice", "Buy more."] in found["answer"]
     assert found["Costs year"] == [["plan", "cost"], ["=1+1", 1.5], ["b", ""]]
 
 
 def test_view_of_a_sweep_has_a_workbook(sweep, tmp_path):
     found = sheets(sweep.view().save(tmp_path / "r.xlsx"))
-    assert found["answer"][0][1].startswith("Mean latency rose")
+    assert dict(found["answer"])["Verdict"].startswith("Mean latency rose")
     assert len(found["runs"]) == 1 + 16
 
 

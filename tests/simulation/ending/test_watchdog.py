@@ -135,7 +135,7 @@ def test_ctrl_c_ends_the_drain_phase_and_keeps_the_run(act):
     rows = []
     model = lab.repeatable(lambda: with_a_long_job(lambda sim: (rows.append(1), act(sim))))
     with pytest.warns(RunInterrupted):
-        assert "Ctrl-C" in obstacle_of(model)
+        assert "interrupted" in obstacle_of(model)
     assert len(rows) == TICKS
 
 
