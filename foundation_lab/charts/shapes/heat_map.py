@@ -8,16 +8,14 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 import numpy as np
 
 from foundation_lab.charts.drawing.canvas import Canvas
-from foundation_lab.charts.drawing.chart import USUAL_MARGINS, Axis
-from foundation_lab.charts.drawing.labels import row_labels
-from foundation_lab.charts.drawing.marks import Heat, Label, Position, Share
-from foundation_lab.charts.drawing.texts import LONGEST_TITLE, LONGEST_TOOLTIP, shortened
+from foundation_lab.charts.drawing.chart import Axis
+from foundation_lab.charts.drawing.marks import Heat
 from foundation_lab.charts.palette import BLUE, translucent
 from foundation_lab.charts.shapes.lines import MOST_PANELS, panel_height
 from foundation_lab.charts.shapes.scale import Scale, first, floats
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
+    from collections.abc import Sequence
 
     from foundation_lab.charts.drawing.chart import Chart
     from foundation_lab.charts.drawing.scales import Numbers
@@ -26,9 +24,6 @@ if TYPE_CHECKING:
 
 _MOST_COLUMNS: Final = 400
 """Each column is then about two pixels wide."""
-
-_MOST_ROWS: Final = 80
-_ROW_PIXELS: Final = 44
 
 _COUNT_COLOURS: Final = ((0, translucent(BLUE, 0.08)), (1, BLUE))
 """Even the lowest count has some colour, to set it apart from an empty cell."""
@@ -41,14 +36,6 @@ class Counts(NamedTuple):
     times: Data
     edges: Data
     counts: Numbers
-
-
-class Cell(NamedTuple):
-    """A cell of a table: the number of its colour, the text within it, and its tooltip."""
-
-    level: int
-    label: str
-    text: str
 
 
 def heat_map(
@@ -91,46 +78,3 @@ def heat_map(
         )
         canvas.add(heat)
     return canvas.finish()
-
-
-def heat_table(
-    title: str,
-    cells: Mapping[tuple[str, str], Cell],
-    colours: Sequence[str],
-    *,
-    finding: str = "",
-    notes: Sequence[str] = (),
-) -> Chart:
-    """Return cells by their row and column. Rows keep their order, and columns are sorted."""
-    remarks = list(notes)
-    rows = first([*dict.fromkeys(row for row, _ in cells)], _MOST_ROWS, "rows", remarks)
-    columns = sorted({column for _, column in cells})
-    levels = np.full((len(rows), len(columns)), np.nan)
-    labels, texts = (np.full(levels.shape, "", dtype=object) for _ in range(2))
-    for (row, column), cell in cells.items():
-        if row in rows:
-            place = rows.index(row), columns.index(column)
-            levels[place], labels[place] = cell.level, cell.label
-            texts[place] = shortened(cell.text, LONGEST_TOOLTIP)
-    x = Axis(scale="category", grid=None, is_labelled=False)
-    y = Axis(scale="category", grid=None, is_reversed=True)
-    canvas = Canvas(title, x, y, panel_height=_ROW_PIXELS * len(rows))
-    canvas.finding = finding
-    canvas.notes += remarks
-    heat = Heat(
-        "",
-        columns,
-        row_labels(rows, LONGEST_TITLE // 2),
-        levels,
-        [(level / (len(colours) - 1), colour) for level, colour in enumerate(colours)],
-        lowest=0,
-        highest=len(colours) - 1,
-        labels=labels,
-        cell_texts=texts,
-        in_legend=False,
-    )
-    canvas.add(heat)
-    for column in columns:  # above the cells, since there may be many rows
-        above = Position(column, Share(1), up=4)
-        canvas.annotate(Label(column.replace(" (", "\n("), above, edge="bottom"))
-    return canvas.finish(margins=USUAL_MARGINS._replace(top=USUAL_MARGINS.top + 50, bottom=40))
