@@ -14,9 +14,6 @@ if TYPE_CHECKING:
 
 _DIGEST_LENGTH: Final = 12
 
-_TAKEN_NAMES: Final = {"analytics", "lab", "rows", "views"}
-"""The names that the offered code defines or imports, which would hide a variable."""
-
 _mentioned: Final[WeakSet[Events]] = WeakSet()
 
 _unnamed: Final[deque[Events]] = deque(maxlen=4)
@@ -31,21 +28,19 @@ class Code(NamedTuple):
 
 
 def code_for(recording: Events) -> Code:
-    """Return the user's global variable for a recording, or else `code_by_digest`.
+    """Return `code_by_digest`, and keep a recording that no variable keeps.
 
-    Names such as ``_`` and ``_12`` are skipped, because IPython soon reuses or drops them.
+    The code does not use the variable, which may stand for another run by the time it is pasted.
+    Names such as ``_`` and ``_12`` do not count, because IPython soon reuses or drops them.
     """
-    for name, value in _user_variables().items():
-        is_lasting = name.isidentifier() and not name.startswith("_")
-        if value is recording and is_lasting and name not in _TAKEN_NAMES:
-            return Code(name)
-    if not any(each is recording for each in _unnamed):
+    kept = (value for name, value in _user_variables().items() if not name.startswith("_"))
+    if not any(each is recording for each in (*kept, *_unnamed)):
         _unnamed.append(recording)
     return code_by_digest(recording)
 
 
 def code_by_digest(recording: Events) -> Code:
-    """Return code that does not depend on any variable's name, for a file."""
+    """Return code that gives this recording or raises an error."""
     digest = recording.digest[:_DIGEST_LENGTH]
     _mentioned.add(recording)
     return Code(
@@ -56,8 +51,8 @@ def code_by_digest(recording: Events) -> Code:
 def run_with_digest(digest: str) -> Recording:
     """Return the recording whose `digest` starts with a text, whatever its variable is called.
 
-    Reports, and views of a run that has no variable, use this in the code that they offer. It finds
-    the recordings that they showed in this process, and those in your global variables.
+    Charts and views use this in the code that they offer, which therefore never opens another run.
+    It finds the recordings that they showed in this process, and those in your global variables.
 
     Raises:
         ValueError: If no such recording is in memory.

@@ -109,10 +109,11 @@ def seconds_shown(page, anchor, length):
 def test_nothing_is_cut_off_or_overprinted(page, width, media):
     page.set_viewport_size({"width": width, "height": 800})
     page.emulate_media(media=media)
-    flaws, has_hint = page.evaluate(FLAWS), page.locator(".zooming").first.is_visible()
+    flaws = page.evaluate(FLAWS)
+    can_zoom = page.locator(".zooming").first.evaluate("(e) => e.checkVisibility()")
     page.set_viewport_size({"width": WIDTH, "height": 800})
     page.emulate_media(media="screen")
-    assert (flaws, has_hint) == ([], media == "screen")
+    assert (flaws, can_zoom) == ([], media == "screen")
 
 
 def test_each_wrapped_panel_shows_the_ends_of_long_names(page):
@@ -150,20 +151,59 @@ def test_keyboard_reaches_every_row(page, anchor, rows):
 
 
 @pytest.mark.parametrize("way", ["click", "tap", "keyboard"])
-def test_request_is_pinned_with_its_code_and_announced(page, way):
-    page.evaluate(
-        "document.body.addEventListener('fl-request', (e) => { window.id = e.detail.id })"
-    )
-    panel = panel_of(page, "line")
+def test_request_is_pinned_with_its_code_in_a_notebook(page, way):
+    page.set_content(graphic_of(latency()).output())
+    panel = page.locator(".panel")
     if way == "keyboard":
         for key in ("End", "ArrowLeft", "ArrowLeft", "Enter"):
             panel.press(key)
     else:
         (page.mouse.click if way == "click" else page.touchscreen.tap)(*point_in(panel, 0.8))
     page.mouse.move(*point_in(panel, 0.1))
-    page.locator("output code").click()
-    assert page.evaluate("getSelection().toString()").strip() == "lab.plot(run, request='r-80')"
-    assert page.evaluate("window.id") == "r-80"
+    assert page.locator("output code").inner_text() == "lab.plot(run, request='r-80')"
+    panel.press("Tab")
+    page.keyboard.press("Enter")
+    page.get_by_role("button", name="Copied").wait_for()
+    page.keyboard.press("Escape")
+    page.evaluate("document.body.append(document.createElement('textarea'))")
+    page.locator("textarea").press("ControlOrMeta+v")
+    assert page.locator("textarea").input_value() == "lab.plot(run, request='r-80')"
+    assert page.locator("output").count() == 0
+
+
+def test_each_line_offers_its_request_the_nearest_first(page):
+    chart = latency()
+    (line,) = chart.marks
+    requests = [Request(each.id, f"other.plot(request='{each.id}')") for each in line.requests]
+    marks = [line, replace(line, name="other", y=line.y / 8, requests=requests)]
+    page.set_content(graphic_of(replace(chart, marks=marks)).output())
+    for down, first in ((0.95, "other"), (0.2, "lab")):
+        page.mouse.click(*point_in(page.locator(".panel"), 0.8, down))
+        codes = page.locator("output code").all_inner_texts()
+        assert (len(codes), codes[0].partition(".")[0]) == (2, first)
+        page.keyboard.press("Escape")
+
+
+def test_plus_zooms_while_hovering_and_a_drag_beside_a_pinned_tooltip_too(page):
+    page.set_content(f'<div id="line">{graphic_of(latency()).output()}</div>')
+    panel = panel_of(page, "line")
+    assert not page.locator(".zooming small").is_visible()  # this screen has no keys
+    page.mouse.move(*point_in(panel, 0.8))
+    page.keyboard.press("+")
+    assert seconds_shown(page, "line", 100) == pytest.approx([40, 90], abs=1)
+    page.keyboard.press("-")
+    page.mouse.click(*point_in(panel, 0.8, 0.1))
+    page.mouse.move(*point_in(panel, 0.2, 0.97))
+    page.mouse.down()
+    page.mouse.move(*point_in(panel, 0.4, 0.97), steps=3)
+    page.mouse.up()
+    assert seconds_shown(page, "line", 100) == pytest.approx([20, 40], abs=1)
+
+
+def test_page_without_the_waterfall_offers_no_trace(page):
+    panel = panel_of(page, "line")
+    page.mouse.click(*point_in(panel, 0.8))
+    assert tooltip(page) == ["80 s", "p99: 80 ms"]
     panel.press("Escape")
     assert page.locator("output").count() == 0
 

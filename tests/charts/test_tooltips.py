@@ -44,6 +44,11 @@ def test_lines_and_steps_are_listed_together_and_only_where_they_have_a_value():
     ]
 
 
+def test_remark_follows_the_value_of_a_line():
+    line = Line("p99", [0, 10], [0.321, 0.5], texts=["5 unfinished", ""], unit="s")
+    assert "321 ms (5 unfinished)" in str(tooltips(chart(line)))
+
+
 def test_stacked_bars_have_their_own_lengths_and_the_unit_of_their_axis():
     bars = Bars("ok", [2.5, 7.5], [1, 2], width=5), Bars("error", [2.5, 7.5], [8, 9], width=5)
     assert tooltips(chart(*bars, y=Axis("work (MB)"))) == [

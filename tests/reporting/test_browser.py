@@ -93,7 +93,7 @@ def test_click_on_an_incident_of_a_report_zooms_and_selects_its_requests(page, t
     page.goto(write_report(recording, tmp_path / "report.html").as_uri())
     page.locator("#appendix").click()
     whole = page.locator(".count").inner_text()
-    page.locator(".timeline button").first.press("Enter")
+    page.locator(".incidents button").first.press("Enter")
     assert page.locator("#overview").get_by_role("button").is_visible()
     assert page.locator(".count").inner_text() != whole
 

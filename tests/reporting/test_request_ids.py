@@ -14,6 +14,7 @@ from foundation_lab.charts.plotly.figure import chart_of
 from foundation_lab.charts.shapes.thinning import MAX_POINTS
 from tests.analytics import kinds
 from tests.analytics.overview.models import depot_run
+from tests.reporting.views.reading import pasted
 
 
 def probes(arrivals, until=60):
@@ -70,10 +71,20 @@ def test_each_point_has_the_id_of_its_request_and_each_failure_a_mark(name):
 def test_dots_in_a_page_pin_code_that_runs_as_pasted():
     run = probes(ARRIVALS["few"])
     data = graphic_of(chart_of(run.plot())).data
-    pinned = [each for track in data["tracks"][0] for each in track["requests"].values()]
-    assert {key for key, _ in pinned} == set(run.requests["correlation_id"])
-    key, around = pinned[0]
+    pinned = [each for track in data["tracks"][0] for (each,) in track["requests"].values()]
+    assert {key for *_, key, _ in pinned} == set(run.requests["correlation_id"])
+    *_, key, around = pinned[0]
     exec(key.join(data["lists"][around]), {})
+
+
+def test_code_never_opens_another_run_that_took_over_the_variable():
+    cell = {"lab": lab, "run": probes(ARRIVALS["few"])}
+    first = cell["run"]
+    marks = chart_of(eval("run.plot()", cell)).marks
+    request = next(each for mark in marks for each in mark.requests if each)
+    cell["run"] = probes(fl.timestamps([2, 5]))
+    assert request.id in cell["run"].requests["correlation_id"]
+    assert pasted(request.code, cell).to_json() == first.plot(request=request.id).to_json()
 
 
 def test_a_sample_keeps_a_rare_failure():

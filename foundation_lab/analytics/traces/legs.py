@@ -1,34 +1,40 @@
-"""The legs of a request or a journey, and their arrangement as the rows of a waterfall."""
+"""The legs of a request or a journey: its calls, deliveries, messages and waits."""
 
 from __future__ import annotations
 
 import math
-from collections import defaultdict
-from collections.abc import Hashable, Sequence
-from typing import Any, Final, NamedTuple
+from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple
+
+if TYPE_CHECKING:
+    from collections.abc import Hashable, Sequence
 
 WAITING: Final = "waiting"
-RETRY_DELAY: Final = "retry delay"
 IN_FLIGHT: Final = "in flight"
 """The states of legs that have no outcome."""
 
-_OFF_PATH_DISCOUNT: Final = 20
-"""In the choice of legs, time beside the critical path counts a twentieth: it only breaks ties."""
+REQUEST: Final = "request"
+
+NOT_RECORDED: Final = "own time may be waiting or working, since spans do not record which"
 
 
 class Leg(NamedTuple):
-    """A call, a delivery or a wait.
+    """A call, a delivery, a message or a wait.
 
     Attributes:
         key: What other legs have as their `parent`; ``None`` if it has no children.
         parent: The key of the leg that started it. It may be unknown.
-        name: The label of its row.
+        name: The service, client, queue or protocol; of a wait, what it was for.
         start: When it started.
         end: When it ended; infinite if the run ended first.
-        state: Its outcome, `WAITING`, `RETRY_DELAY` or `IN_FLIGHT`.
+        state: Its outcome, `WAITING` or `IN_FLIGHT`.
         error: Why it failed.
-        service: The service that was called, if it is a call.
-        critical: The periods in which the request waited for this leg itself.
+        detail: Its operation, or what kind of delay it is.
+        role: A wrapper only passes work on. An exchange is the time for which its parent awaited
+            a message, since sending one takes none.
+        is_idle: Whether its own time, outside its children, is waiting and not working.
+        doubt: A clause on why its own time may be either.
+        attempt: Its number among the attempts of a retry or a hedge.
+        sender: The agent that sent it, if it is a message.
         is_timed: Whether its duration is known. If not, it starts when it ends.
     """
 
@@ -39,79 +45,50 @@ class Leg(NamedTuple):
     end: float
     state: str
     error: str | None = None
-    service: str = ""
-    critical: Sequence[tuple[float, float]] = ()
+    detail: str = ""
+    role: Literal["call", "wrapper", "session", "message", "exchange"] = "call"
+    is_idle: bool = False
+    doubt: str = ""
+    attempt: int | None = None
+    sender: str = ""
     is_timed: bool = True
 
     @property
     def has_failed(self) -> bool:
         """Whether it has an outcome other than ``ok``."""
-        return self.state not in {"ok", WAITING, RETRY_DELAY, IN_FLIGHT}
+        return self.state not in {"ok", WAITING, IN_FLIGHT}
 
 
 class Trace(NamedTuple):
-    """The `legs` of a request or a journey, and one for the `whole`, which `noun` describes."""
+    """A request or a journey.
+
+    Attributes:
+        whole: Its name, outcome and period.
+        legs: Its parts.
+        id: What ``request=`` takes to draw it.
+        noun: What kind of work began it.
+        is_journey: Whether it includes the legs that outlast `whole`.
+        cause: The error that led to its failure, and the service where that arose, if known.
+    """
 
     whole: Leg
     legs: Sequence[Leg]
-    noun: str = "journey"
+    id: str | None = None
+    noun: str = REQUEST
+    is_journey: bool = True
+    cause: tuple[str | None, str | None] = (None, None)
 
 
-class Row(NamedTuple):
-    """A leg in a waterfall. The rows below any `rank` form a tree, so the others can be dropped."""
-
-    leg: Leg
-    depth: int
-    rank: int
-
-
-def leg_of(key: Hashable, parent: Hashable, name: str, work: dict[str, Any]) -> Leg:
+def leg_of(key: Hashable, parent: Hashable, name: str, work: dict[str, Any], **more: Any) -> Leg:
     """Return a row with the columns of `Recording.work`. It has no outcome if it is unfinished."""
+    if (operation := work.get("operation")) and operation != name:
+        more.setdefault("detail", operation)
     if work["outcome"] is None:
-        return Leg(key, parent, name, work["start"], math.inf, IN_FLIGHT)
-    return Leg(key, parent, name, work["start"], work["time"], work["outcome"], work.get("error"))
+        return Leg(key, parent, name, work["start"], math.inf, IN_FLIGHT, **more)
+    ending = work["time"], work["outcome"], work.get("error")
+    return Leg(key, parent, name, work["start"], *ending, **more)
 
 
-def wait_for(stage: str, parent: Hashable, start: float, end: float) -> Leg:
-    """Return a wait for a slot or a worker."""
-    return Leg(None, parent, f"waiting for {stage}", start, end, WAITING)
-
-
-def rows_of(trace: Trace, most: int) -> list[Row]:
-    """Return up to `most` legs, each below its parent and in order of time.
-
-    The leg that ends last is kept first, then failures, then those that the request waited for
-    longest, each with its ancestors.
-    """
-    legs = trace.legs
-    places = {leg.key: place for place, leg in enumerate(legs) if leg.key is not None}
-    parents = [places.get(leg.parent) for leg in legs]
-    last = max(legs, key=lambda leg: (leg.end, leg.start))
-
-    def rank(place: int) -> tuple[bool, bool, float]:
-        leg = legs[place]
-        waited = sum(end - start for start, end in leg.critical)
-        weight = waited + (leg.end - leg.start) / _OFF_PATH_DISCOUNT
-        return leg is not last, not leg.has_failed, -round(weight, 9)
-
-    ranking: dict[int, None] = {}
-    for place in sorted(range(len(legs)), key=rank):
-        chain: dict[int, None] = {}
-        link: int | None = place
-        while link is not None and link not in ranking:
-            chain[link] = None
-            if parents[link] in chain:  # the links between imported spans may form a cycle
-                parents[link] = None
-            link = parents[link]
-        ranking |= dict.fromkeys(reversed(chain))
-
-    ranks = dict(zip(ranking, range(most), strict=False))
-    children = defaultdict(list)
-    for place in sorted(ranks, key=lambda at: (round(legs[at].start, 9), at)):
-        children[parents[place]].append(place)
-    rows, pending = [], [(place, 0) for place in reversed(children[None])]
-    while pending:
-        place, depth = pending.pop()
-        rows.append(Row(legs[place], depth, ranks[place]))
-        pending += [(child, depth + 1) for child in reversed(children[place])]
-    return rows
+def wait_for(stage: str, parent: Hashable, start: float, end: float, detail: str = "") -> Leg:
+    """Return a wait for a slot or a worker, or with a `detail` a delay, such as a backoff."""
+    return Leg(None, parent, stage, start, end, WAITING, detail=detail, is_idle=True)

@@ -13,12 +13,9 @@ import math
 from collections import defaultdict
 from typing import TYPE_CHECKING, Any, Final
 
-from foundation_lab.analytics.traces.legs import (
-    IN_FLIGHT,
-    RETRY_DELAY,
-    WAITING,
-    Leg,
-)
+import polars as pl
+
+from foundation_lab.analytics.traces.legs import IN_FLIGHT, Leg, wait_for
 from foundation_lab.measures.items import ROUNDING
 from foundation_lab.recording.excerpt import whole_run
 from foundation_lab.recording.work.deliveries import deliveries_of
@@ -27,6 +24,8 @@ from foundation_lab.recording.work.rows import unread_queues
 from foundation_lab.telemetry.events import queue
 
 if TYPE_CHECKING:
+    from collections.abc import Iterable
+
     from foundation_lab.recording.events import Events
     from foundation_lab.telemetry.event import Event
 
@@ -42,9 +41,15 @@ _EXITS: Final[dict[type[Event], tuple[str, str]]] = {
 }
 
 
-def message_legs(run: Events, origin: int) -> tuple[list[Leg], dict[int, Leg]]:
-    """Return the legs below each publication, and the delivery that each answer ended."""
-    published = with_origins(run, run.frame(queue.Published), "sequence").filter(origin=origin)
+def message_legs(
+    run: Events, origins: Iterable[int]
+) -> tuple[dict[int, list[Leg]], dict[int, Leg]]:
+    """Return the legs of each journey's messages, and the delivery that each answer ended."""
+    legs: dict[int, list[Leg]] = defaultdict(list)
+    if queue.Published.event_name not in run.counts:
+        return legs, {}
+    published = with_origins(run, run.frame(queue.Published), "sequence")
+    published = published.filter(pl.col("origin").is_in(list(origins)))
     events: dict[str, list[dict[str, Any]]] = defaultdict(list)
     followed: list[type[Event]] = [queue.Delivered, queue.Redelivered, *_OUTCOMES, *_EXITS]
     for event in followed:
@@ -56,14 +61,14 @@ def message_legs(run: Events, origin: int) -> tuple[list[Leg], dict[int, Leg]]:
             events[row["message_id"]].append(row | {"event": event})
 
     answered: dict[int, Leg] = {}
-    legs, unread = [], unread_queues(run)
+    unread = unread_queues(run)
     for publication in published.to_dicts():
         message = _Message(publication, run.horizon[1])
         for row in sorted(events[publication["message_id"]], key=lambda row: row["sequence"]):
             message.follow(row)
         if publication["service_id"] not in unread:  # nobody waits for these dead letters
             message.wait_until(math.inf)
-        legs += message.legs
+        legs[publication["origin"]] += message.legs
         answered |= {answer: message.legs[place] for answer, place in message.answered.items()}
     return legs, answered
 
@@ -77,9 +82,7 @@ class _Message:
         self._key, self._queue = publication["sequence"], publication["service_id"]
         self._horizon = horizon
         self._enqueued: dict[str, Any] | None = publication
-        self._unanswered: dict[
-            int, float
-        ] = {}  # the time of each delivery, by the place of its leg
+        self._unanswered: dict[int, float] = {}  # when each was delivered, by the place of its leg
 
     def follow(self, row: dict[str, Any]) -> None:
         """Add the effect of the next event."""
@@ -90,9 +93,10 @@ class _Message:
         time = row.get("began", time)  # a prefetched message waits beyond its delivery
         self.wait_until(time)
         if event is queue.Delivered:
-            name = row["consumer"] + f" (delivery {row['delivery']})" * (row["delivery"] > 1)
+            detail = f"message to {row['consumer']}"
+            detail += f", delivery {row['delivery']}" * (row["delivery"] > 1)
             self._unanswered[len(self.legs)] = row["time"]
-            self.legs.append(Leg(row["sequence"], self._key, name, time, math.inf, IN_FLIGHT))
+            self._add(row, time, math.inf, IN_FLIGHT, detail)
             return
         reason = row.get("reason")
         if self.legs and self.legs[-1].state == IN_FLIGHT:  # the queue took the message back
@@ -102,8 +106,8 @@ class _Message:
         if event is queue.Redelivered:
             self._enqueued = row
         else:
-            name, state = _EXITS[event]
-            self.legs.append(Leg(row["sequence"], self._key, name, time, time, state, reason))
+            detail, state = _EXITS[event]
+            self._add(row, time, time, state, detail)
 
     def wait_until(self, end: float) -> None:
         """End the message's time in the queue, if it is there: first its delay, then its wait."""
@@ -112,13 +116,16 @@ class _Message:
             return
         due = row["time"] + row["delay"]
         due = end if due > min(end, self._horizon) else due
-        is_retry = row["sequence"] != self._key
-        name, state = (RETRY_DELAY, RETRY_DELAY) if is_retry else ("delivery delay", WAITING)
+        delay = "delivery delay" if row["sequence"] == self._key else "retry delay"
         waits = (
-            Leg(None, self._key, name, row["time"], due, state),
-            Leg(None, self._key, f"waiting in {self._queue}", due, end, WAITING),
+            wait_for(self._queue, self._key, row["time"], due, delay),
+            wait_for(self._queue, self._key, due, end),
         )
         self.legs += [leg for leg in waits if leg.end > leg.start + ROUNDING]
+
+    def _add(self, row: dict[str, Any], start: float, end: float, state: str, detail: str) -> None:
+        leg = Leg(row["sequence"], self._key, self._queue, start, end, state, row.get("reason"))
+        self.legs.append(leg._replace(detail=detail))
 
     def _answer(self, row: dict[str, Any]) -> None:
         if not self._unanswered:

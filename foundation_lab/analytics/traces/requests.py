@@ -10,12 +10,12 @@ import polars as pl
 
 from foundation_lab.analytics.calls.call_trees import add_inner_calls, by_parent, path_steps
 from foundation_lab.analytics.calls.groups import sessions_within
-from foundation_lab.analytics.traces.legs import Leg, Trace
-from foundation_lab.charts.drawing.texts import call_name
+from foundation_lab.analytics.traces.legs import NOT_RECORDED, Leg, Trace, wait_for
 from foundation_lab.recording.backoffs import backoffs_within
 from foundation_lab.recording.call_roles import (
     call_parts,
     ends_of_waits,
+    has_role,
     kinds_with_role,
     leaf_kinds,
 )
@@ -44,9 +44,6 @@ _Retries: TypeAlias = set[tuple[int | None, float]]
 MOST_CAUSES: Final = 40
 """The events that are followed back from the end of a request; about one screen."""
 
-REQUEST: Final = "request"
-"""The noun of a trace that ends with its request, even if some of its calls continue."""
-
 _NAMED_PLACES: Final = 2
 """The places of a request's time that fit into its line."""
 
@@ -65,14 +62,19 @@ class Example(NamedTuple):
     path: list[Row]
     causes: list[Row]
 
-    @property
-    def trace(self) -> Trace:
-        """Its calls as the legs of a waterfall."""
-        critical = defaultdict(list)
-        for step in self.path:
-            critical[step["sequence"]].append((step["start"], step["time"]))
-        legs = [_leg(call, critical[call["sequence"]]) for call in self.calls]
-        return Trace(_leg(self.request, []), legs, REQUEST)
+    def trace(self, doubt: str = NOT_RECORDED) -> Trace:
+        """Return its calls as legs, with the waits that they state. Other time has a `doubt`."""
+        legs = []
+        for call in self.calls:
+            name, start = call["service"], call["start"]
+            if call.get("is_backoff"):
+                legs.append(wait_for(name, call["parent"], start, call["time"], "backoff"))
+                continue
+            legs.append(_leg(call, doubt))
+            if call["queued_until"] > start:
+                legs.append(wait_for(name, call["sequence"], start, call["queued_until"]))
+        whole = _leg(self.request, doubt)
+        return Trace(whole, legs, self.request["correlation_id"], is_journey=False)
 
     @property
     def spent(self) -> str:
@@ -90,17 +92,18 @@ class Example(NamedTuple):
 
 def examples(recording: Events, requests: pl.DataFrame) -> list[Example]:
     """Return some rows of `Recording.calls` with all that belongs to them, the slowest first."""
+    is_imported = bool(recording.facts.files)
     calls = shown_calls(recording, _with_inner_calls(recording, requests))
     backoffs = backoffs_within(recording, calls).with_columns(
         operation=pl.lit("backoff"), outcome=pl.lit("ok"), is_backoff=True
     )
     every = pl.concat([calls, sessions_within(recording, calls), backoffs], how="diagonal_relaxed")
+    every = every.with_columns(is_wrapper=has_role("wrapper", recording) & ~pl.lit(is_imported))
     children = by_parent(_with_queues(recording, every).sort("start", "sequence"))
     callees = _only_callees(calls)
     wrappers = kinds_with_role(recording, "client", "wrapper")
     leaves = leaf_kinds(recording, "server", "gate")
     admissions = _admissions(recording, requests["correlation_id"])
-    is_imported = bool(recording.facts.files)
     causes = {} if is_imported else _causes(recording, requests["sequence"].to_list())
 
     routes = _routes_as_places(recording, calls) if is_imported else {}
@@ -136,17 +139,22 @@ def examples_of(
     return [found.get(row) for row in requests.select(key).iter_rows()]
 
 
-def _leg(call: Row, critical: list[tuple[float, float]]) -> Leg:
+def _leg(call: Row, doubt: str) -> Leg:
+    operation = call["operation"] if call["operation"] != call["service"] else None
+    is_checkout = call.get("is_checkout") and call["wait"] is not None
     return Leg(
         call["sequence"],
         call["parent"],
-        call_name(call, with_kind=False),
+        call["service"],
         call["start"],
         call["time"],
-        call["outcome"] or "ok",  # `outcome_style` names an unknown one
+        call["outcome"] or "ok",
         call["error"],
-        call["service"],
-        critical,
+        detail=operation or "",
+        role="wrapper" if call["is_wrapper"] else "call",
+        is_idle=bool(is_checkout) or call["kind"] == "connection",
+        doubt=doubt,
+        attempt=call["attempt"],
         is_timed=call["duration"] is not None,
     )
 

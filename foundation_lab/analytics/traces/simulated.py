@@ -1,19 +1,20 @@
-"""The legs of a journey in a simulation, from the same tree and steps as `lab.breakdown`."""
+"""The legs of simulated requests and journeys, from the same tree and steps as `lab.breakdown`."""
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Final
 
 import numpy as np
 import polars as pl
 
-from foundation_lab.analytics.analyses.breakdown.nodes import MESSAGE, WAIT, Node
+from foundation_lab.analytics.analyses.breakdown import doubts
+from foundation_lab.analytics.analyses.breakdown.nodes import EXCHANGE, MESSAGE, SESSION, WAIT, Node
 from foundation_lab.analytics.analyses.breakdown.tree import Tree
 from foundation_lab.analytics.analyses.breakdown.waits import waits_of
 from foundation_lab.analytics.traces import traced
 from foundation_lab.analytics.traces.legs import (
     IN_FLIGHT,
-    RETRY_DELAY,
+    REQUEST,
     WAITING,
     Leg,
     Trace,
@@ -21,49 +22,99 @@ from foundation_lab.analytics.traces.legs import (
     wait_for,
 )
 from foundation_lab.analytics.traces.queued import message_legs
-from foundation_lab.charts.drawing.texts import call_name
 from foundation_lab.measures.items import ROUNDING
+from foundation_lab.recording.call_roles import kinds_with_role, leaf_kinds
 from foundation_lab.recording.entities import steps as entity_steps
 from foundation_lab.recording.excerpt import whole_run
 from foundation_lab.recording.sessions.table import sessions_of
 from foundation_lab.recording.storage.lookups import events_with_ids
+from foundation_lab.recording.work.custom_services import undeclared_services
 from foundation_lab.recording.work.declared import span_steps
 from foundation_lab.recording.work.journeys import parts
-from foundation_lab.recording.work.journeys.origins import origins_of, sequences
+from foundation_lab.recording.work.journeys.origins import NO_EVENT, origins_of, sequences
 from foundation_lab.recording.work.kinds import JOURNEYS, PROCESSES, Work, has_entities
 from foundation_lab.telemetry.events import model, queue, retry
+from foundation_lab.telemetry.resource_facts import has_unobserved
 
 if TYPE_CHECKING:
-    from collections.abc import Hashable, Iterator
+    from collections.abc import Collection, Hashable, Iterator
 
     from foundation_lab.recording.events import Events
+
+_UNANSWERED: Final = "a call that gave up may have been waiting for one that never ended"
+
+
+class Journeys:
+    """The journeys that contain some ids, each of a request or a session.
+
+    They are traced together, because hundreds take hardly longer than one.
+    """
+
+    def __init__(self, recording: Events, ids: Collection[str]) -> None:
+        self._run = run = whole_run(recording)
+        self._origins = _origins_of_ids(run, ids)
+        self._legs = _Legs(run, set(self._origins.values())).by_origin if self._origins else {}
+        self._rows: dict[int, dict[str, Any]] | None = None
+
+    def journey(self, request: str) -> Trace | None:
+        """Return all the work that an id belongs to."""
+        if self._rows is None:
+            work = Work(JOURNEYS, self._run)
+            rows = pl.concat([work.ended, work.unfinished])
+            rows = rows.filter(pl.col("origin").is_in(list(self._legs)))
+            self._rows = {row["origin"]: row for row in rows.to_dicts()}
+        row = self._rows.get(self._origins.get(request, NO_EVENT))
+        return None if row is None else _journey(row, self._legs[row["origin"]], request)
+
+    def request(self, call: dict[str, Any]) -> Trace | None:
+        """Return a row of `Recording.calls` with what it started, if it began its journey."""
+        request = call["correlation_id"]
+        legs = self._legs.get(self._origins.get(request, NO_EVENT), [])
+        # The calls of a period have other numbers than in the whole run.
+        same = call["service"], call["start"], call["time"]
+        whole = next((leg for leg in legs if leg.parent is None and leg[2:5] == same), None)
+        return whole and Trace(whole, legs, request, is_journey=False)
 
 
 def journey_of(recording: Events, request: str | int | None) -> Trace | None:
     """Return a journey by correlation id or row number, or else the slowest one, if any."""
     run = whole_run(recording)
-    if isinstance(request, str) and has_entities(run):
-        return _of_span(run, request)
-    rows = _with_id(run, request) if isinstance(request, str) else _in_row(recording, request)
+    if isinstance(request, str):
+        if found := Journeys(run, [request]).journey(request):
+            return found
+        return (
+            _of_span(run, request) if has_entities(run) else traced.journey_of_spans(run, request)
+        )
+    rows = _in_row(recording, request)
     if rows.is_empty():  # a model may have nothing but spans
         return traced.journey_of_spans(recording, request)
     row = rows.row(0, named=True)
-    whole = leg_of("whole", None, row["client"], row)
     if has_entities(run):
         so_far = rows.with_columns(pl.col("time").fill_null(run.horizon[1]))
-        return _of_steps(whole, entity_steps.steps(run, so_far))._replace(noun=PROCESSES.noun)
-    return Trace(whole, _through_services(run, row["origin"]))
+        trace = _of_steps(
+            leg_of("whole", None, row["client"], row), entity_steps.steps(run, so_far)
+        )
+        return trace._replace(id=None if request is None else str(request), noun=PROCESSES.noun)
+    legs = _Legs(run, {row["origin"]}).by_origin[row["origin"]]
+    return _journey(row, legs, row["correlation_id"])
 
 
-def _with_id(run: Events, request: str) -> pl.DataFrame:
-    """Return the journey that contains an id, which may be that of one of its sessions."""
-    work = Work(JOURNEYS, run)
-    journeys = pl.concat([work.ended, work.unfinished])
-    first = events_with_ids(run, pl.Series([request]))["sequence"].head(1)
-    if first.is_empty():
-        first = sessions_of(run).all.filter(session_id=request)["opened"].head(1)
-    origins = origins_of(run).of_events[first.to_list()]
-    return journeys.filter(pl.col("origin").is_in(origins.tolist()))
+def _journey(row: dict[str, Any], legs: list[Leg], request: str | None) -> Trace:
+    roots = (leg for leg in legs if leg.parent is None)
+    role = min(roots, key=lambda leg: leg.start, default=Leg(None, None, "", 0, 0, "ok")).role
+    noun = {"call": REQUEST, "session": "session"}.get(role, "message")
+    return Trace(leg_of("whole", None, row["client"], row), legs, request, noun)
+
+
+def _origins_of_ids(run: Events, ids: Collection[str]) -> dict[str, int]:
+    wanted = pl.Series(list(ids), dtype=pl.String)
+    events = events_with_ids(run, wanted).unique("correlation_id", keep="first")
+    first = dict(events["correlation_id", "sequence"].rows())
+    if set(ids) - set(first):
+        sessions = sessions_of(run).all.filter(pl.col("session_id").is_in(wanted.implode()))
+        first = dict(sessions["session_id", "opened"].drop_nulls().rows()) | first
+    origins = zip(first, origins_of(run).of_events[list(first.values())].tolist(), strict=True)
+    return {request: origin for request, origin in origins if origin != NO_EVENT}
 
 
 def _in_row(recording: Events, number: int | None) -> pl.DataFrame:
@@ -95,16 +146,19 @@ def _of_span(run: Events, request: str) -> Trace | None:
     span = spans.row(0, named=True)
     if span["outcome"] is None or not span_steps.can_be_followed(run, spans):
         return traced.journey_of_spans(run, request)
-    return _of_steps(leg_of("whole", None, span["name"], span), span_steps.steps(run, spans))
+    trace = _of_steps(leg_of("whole", None, span["name"], span), span_steps.steps(run, spans))
+    return trace._replace(id=request, noun="span")
 
 
 def _of_steps(whole: Leg, steps: pl.DataFrame) -> Trace:
-    legs = [
-        wait_for(stage, whole.key, start, end)
-        if is_waiting
-        else Leg(None, whole.key, stage, start, end, "ok")
-        for stage, is_waiting, start, end in steps["stage", "is_waiting", "start", "time"].rows()
-    ]
+    legs = []
+    for step in steps.to_dicts():
+        stage, start, end = step["stage"], step["start"], step["time"]
+        doubt = doubts.caveat_on(stage, doubts.PLAIN_EVENT) if step["is_mixed"] else ""
+        if step["is_waiting"]:
+            legs.append(wait_for(stage, whole.key, start, end))
+        else:
+            legs.append(Leg(None, whole.key, stage, start, end, "ok", doubt=doubt))
     if legs and whole.state == IN_FLIGHT:
         state = WAITING if legs[-1].state == WAITING else IN_FLIGHT
         legs[-1] = legs[-1]._replace(end=whole.end, state=state)
@@ -114,72 +168,115 @@ def _of_steps(whole: Leg, steps: pl.DataFrame) -> Trace:
 # -- Services and agents ---------------------------------------------------------------------------
 
 
-def _through_services(run: Events, origin: int) -> list[Leg]:
-    tree = Tree(run, pl.Series([origin]))
-    of_messages, answered = message_legs(run, origin)
-    calls = {call["sequence"]: call for call in tree.calls.to_dicts()}
-    legs = [*_unfinished_parts(run, origin), *of_messages]
-    anchors = {leg.key: leg.key for leg in legs}
-    requests = parts.requests(run).filter(origin=origin)
-    anchors |= dict(requests["opened", "sequence"].drop_nulls().rows())
-    exits = set(sequences(run, queue.DeadLettered, queue.Redriven).tolist())
+class _Legs:
+    """The legs of the journeys with some origins, as `by_origin`."""
 
-    for node in tree.nodes_in(origin):
-        key, parent = node["sequence"], node["parent"]
-        if key in answered:
-            continue
+    def __init__(self, run: Events, origins: set[int]) -> None:
+        self._run, self._origins = run, origins_of(run)
+        self._tree = Tree(run, pl.Series(sorted(origins)))
+        self._calls = {call["sequence"]: call for call in self._tree.calls.to_dicts()}
+        self._wrappers = kinds_with_role(run, "wrapper", "queue")
+        self._leaves = leaf_kinds(run, "server")
+        self._undeclared = undeclared_services(run)
+        self._backoffs = set(sequences(run, retry.Backoff, model.Call).tolist())
+        self._exits = set(sequences(run, queue.DeadLettered, queue.Redriven).tolist())
+        self._may_hide_waits = has_unobserved(run.facts.resources)
+        self.by_origin, self._answered = message_legs(run, origins)
+
+        requests = parts.requests(run).with_columns(is_session=False)
+        started = pl.concat([requests, parts.sessions(run).with_columns(is_session=True)])
+        self._anchors: dict[Hashable, Hashable] = {}
+        for row in started.filter(pl.col("origin").is_in(list(origins))).to_dicts():
+            self._add_start(row)
+        for origin in origins:
+            legs = self.by_origin[origin]
+            self._anchors |= {leg.key: leg.key for leg in legs if leg.key is not None}
+            in_flight = {leg.key: leg for leg in legs if leg.state == IN_FLIGHT}
+            nodes = self._tree.nodes_in(origin)
+            self._messages = {node["sequence"] for node in nodes if node["kind"] == MESSAGE}
+            self._sessions = {n["number"]: n["sequence"] for n in nodes if n["kind"] == SESSION}
+            inner = [
+                each for node in nodes for each in self._tree.children.get(node["sequence"], ())
+            ]
+            if in_flight:
+                inner += self._waits_in_flight(origin, in_flight, {n.get("event") for n in inner})
+            legs[:0] = self._waits(inner)
+            legs += [self._leg(node) for node in nodes if node["sequence"] not in self._answered]
+
+    def _add_start(self, row: dict[str, Any]) -> None:
+        """Note the event that a request began with, and add work that has no node as yet."""
+        if row["outcome"] is None:
+            (anchor,) = self._origins.anchors_before(np.array([row["opened"]])).tolist()
+            parent = None if anchor == NO_EVENT else anchor
+            role = "session" if row["is_session"] else "call"
+            leg = leg_of(row["opened"], parent, row["name"], row, role=role)
+            self.by_origin[row["origin"]].append(leg)
+        elif not row["is_session"]:
+            self._anchors[row["opened"]] = row["sequence"]
+
+    def _leg(self, node: Node) -> Leg:
+        key, parent, kind = node["sequence"], node["parent"], node["kind"]
         # A call that never ended is not recorded, so its callees go below the request or delivery.
-        (anchor,) = origins_of(run).anchors_before(np.array([node.get("opened", key)])).tolist()
-        if (parent is None or anchor in exits) and anchors.get(anchor) != key:
-            parent = anchors.get(anchor)
-        parent = answered[parent].key if parent in answered else parent
-        call = calls.get(key, {})
-        error = call.get("error", node.get("reason"))
-        legs.append(leg_of(key, parent, _name(node, call), node | {"error": error}))
-    waits = [node for nodes in tree.children.values() for node in nodes if node["kind"] == WAIT]
-    if in_flight := {leg.key: leg for leg in legs if leg.state == IN_FLIGHT}:
-        waits += _waits_in_flight(run, origin, in_flight, {wait.get("event") for wait in waits})
-    return [*_wait_legs(run, waits, answered), *legs]
+        if parent is None or self._exits:
+            (anchor,) = self._origins.anchors_before(np.array([node.get("opened", key)])).tolist()
+            if (parent is None or anchor in self._exits) and self._anchors.get(anchor) != key:
+                parent = self._anchors.get(anchor)
+        if parent in self._answered:
+            parent = self._answered[parent].key
+        if kind == MESSAGE and parent not in self._messages:
+            # Its parent is the code that sent it, which is often not a part of its session.
+            parent = self._sessions.get(node["number"], parent)
+        call = self._calls.get(key, {})
+        work = node | {"error": call.get("error", node.get("reason"))}
+        leg = leg_of(key, parent, node["stage"], work | {"operation": call.get("operation")})
+        leg = leg._replace(doubt=self._doubt(node), is_idle=node["is_waiting"])
+        if kind == MESSAGE:
+            return leg._replace(role="message", detail=node["type"], sender=node["from"])
+        if kind == SESSION:  # outside its handlers, a built-in protocol only waits for timers
+            return leg._replace(
+                role="session", is_idle=node["is_built_in"] or leg.state == "timeout"
+            )
+        if kind in self._wrappers:
+            leg = leg._replace(role="wrapper")
+        return leg._replace(attempt=node["attempt"])
 
+    def _doubt(self, node: Node) -> str:
+        """Return why the own time of a node may not all be work, as `lab.breakdown` would."""
+        reason = node.get("doubt")
+        if node["stage"] in self._undeclared:
+            reason = doubts.UNDECLARED_JOBS
+        elif self._may_hide_waits and node["kind"] not in self._leaves:
+            reason = doubts.UNOBSERVED_RESOURCE
+        elif "causes" in node:
+            reason = doubts.TIMER_OR_WORK
+        elif self._tree.queued_messages.get(node["sequence"]):
+            reason = reason or doubts.UNSEEN_SIGNAL
+        if reason:
+            return doubts.caveat_on(node["stage"], reason)
+        gave_up = node["runs_code"] and node["outcome"] in {"timeout", "cancelled"}
+        return _UNANSWERED if gave_up and not self._tree.children.get(node["sequence"]) else ""
 
-def _unfinished_parts(run: Events, origin: int) -> Iterator[Leg]:
-    rows = pl.concat([parts.requests(run), parts.sessions(run)])
-    rows = rows.filter(pl.col("outcome").is_null(), origin=origin)
-    anchors = origins_of(run).anchors_before(rows["opened"].to_numpy()).tolist()
-    for row, anchor in zip(rows.to_dicts(), anchors, strict=True):
-        yield leg_of(row["opened"], anchor, row["name"], row)
+    def _waits(self, nodes: list[Node]) -> Iterator[Leg]:
+        """Yield the waits for slots, agents and replies among some nodes, and the backoffs."""
+        for node in nodes:
+            parent, start, end = node["parent"], node["start"], node["time"]
+            if delivery := self._answered.get(parent):  # the time before it has legs already
+                parent, start = delivery.key, max(start, delivery.start)
+            if node["kind"] == EXCHANGE:
+                yield Leg(None, parent, "", start, end, "ok", role="exchange")
+            elif node["kind"] == WAIT and end > start + ROUNDING:
+                detail = "backoff" if node.get("event") in self._backoffs else ""
+                yield wait_for(node["stage"], parent, start, end, detail)
 
-
-def _name(node: Node, call: dict[str, Any]) -> str:
-    if node["kind"] == MESSAGE:
-        return f"{node['from']} → {node['stage']}: {node['type']}"
-    if not call:
-        return str(node["stage"])
-    attempt = call["attempt"] or 1
-    return call_name(call, with_kind=False) + f" (attempt {attempt})" * (attempt > 1)
-
-
-def _waits_in_flight(
-    run: Events, origin: int, in_flight: dict[Hashable, Leg], known: set[int | None]
-) -> Iterator[Node]:
-    """Yield the waits of unfinished requests and deliveries, for which the tree has no nodes."""
-    queues = set(run.frame(queue.Published, ["service_id"]).to_series().unique())
-    for wait in waits_of(run).filter(pl.col("only_in").is_null(), origin=origin).to_dicts():
-        owner = in_flight.get(origins_of(run).anchor_of(wait["event"]))
-        if owner and wait["event"] not in known and wait["stage"] not in queues:
-            end = owner.end if wait["time"] > run.horizon[1] else wait["time"]
-            times = {"start": max(wait["start"], owner.start), "time": end}
-            yield wait | times | {"parent": owner.key, "stage": wait["stage"] or "agents"}
-
-
-def _wait_legs(run: Events, waits: list[Node], answered: dict[int, Leg]) -> Iterator[Leg]:
-    """Yield the waits for slots and agents, and the backoffs of retries."""
-    backoffs = set(sequences(run, retry.Backoff, model.Call).tolist())
-    for wait in waits:
-        parent, start, end = wait["parent"], wait["start"], wait["time"]
-        if delivery := answered.get(parent):  # the time before it has legs already
-            parent, start = delivery.key, max(start, delivery.start)
-        if wait.get("event") in backoffs:
-            yield Leg(None, parent, RETRY_DELAY, start, end, RETRY_DELAY)
-        elif end > start + ROUNDING:
-            yield wait_for(wait["stage"], parent, start, end)
+    def _waits_in_flight(
+        self, origin: int, in_flight: dict[Hashable, Leg], known: set[int | None]
+    ) -> Iterator[Node]:
+        """Yield the waits of unfinished requests and deliveries, which the tree lacks."""
+        run = self._run
+        queues = set(run.frame(queue.Published, ["service_id"]).to_series().unique())
+        for wait in waits_of(run).filter(pl.col("only_in").is_null(), origin=origin).to_dicts():
+            owner = in_flight.get(self._origins.anchor_of(wait["event"]))
+            if owner and wait["event"] not in known and wait["stage"] not in queues:
+                end = owner.end if wait["time"] > run.horizon[1] else wait["time"]
+                times = {"start": max(wait["start"], owner.start), "time": end, "kind": WAIT}
+                yield wait | times | {"parent": owner.key, "stage": wait["stage"] or "agents"}

@@ -14,13 +14,12 @@ import polars as pl
 from foundation_lab.analytics.calls.call_trees import request_calls
 from foundation_lab.analytics.traces.legs import (
     IN_FLIGHT,
-    RETRY_DELAY,
+    NOT_RECORDED,
     Leg,
     Trace,
     leg_of,
     wait_for,
 )
-from foundation_lab.charts.drawing.texts import call_name
 from foundation_lab.measures.items import ROUNDING
 from foundation_lab.recording.storage.row_numbers import ends_of_chains
 from foundation_lab.recording.traces.attributes import shown_calls
@@ -29,7 +28,7 @@ from foundation_lab.recording.work.declared.span_table import span_table
 from foundation_lab.recording.work.kinds import MESSAGES, Work
 
 if TYPE_CHECKING:
-    from collections.abc import Hashable
+    from collections.abc import Collection, Hashable
 
     from foundation_lab.recording.events import Events
 
@@ -48,7 +47,8 @@ def journey_of_spans(run: Events, request: str | int | None) -> Trace | None:
     elif len(named := grouped.filter(has_id(spans, str(request)))):
         request = named["correlation_id"][0]
     rows = _with_id(grouped, request).to_dicts()
-    return _with_gaps([leg_of(s["span_id"], s["parent_span_id"], s["name"], s) for s in rows])
+    legs = [leg_of(row["span_id"], row["parent_span_id"], row["name"], row) for row in rows]
+    return _with_gaps(legs)._replace(id=str(request), noun="span")
 
 
 def has_id(spans: pl.DataFrame, request: str) -> pl.Series:
@@ -70,17 +70,44 @@ def journey_of_calls(run: Events, request: str | int | None) -> Trace | None:
     links = _links(run, calls)
     request = _slowest_id(calls, links) if request is None else request
     own = request_calls(calls, None) if request is None else _with_id(calls, request)
+    own, senders = _with_consumers(own, calls, links)
+    return _of_calls(shown_calls(run, own), senders, request)
+
+
+def journeys_of_calls(run: Events, requests: Collection[str]) -> dict[str, Trace]:
+    """Return `journey_of_calls` for each id that has calls."""
+    if not requests or run.calls.is_empty():
+        return {}
+    calls = served_calls(run)
+    links, found = _links(run, calls), {}
+    wanted = calls.filter(pl.col("correlation_id").is_in(list(requests)))
+    calls = shown_calls(run, _with_consumers(wanted, calls, links)[0])
+    for request in wanted["correlation_id"].unique(maintain_order=True):
+        found[request] = _of_calls(
+            *_with_consumers(_with_id(calls, request), calls, links), request
+        )
+    return found
+
+
+def _with_consumers(
+    own: pl.DataFrame, calls: pl.DataFrame, links: pl.DataFrame
+) -> tuple[pl.DataFrame, dict[int, int]]:
+    """Add the traces that link to some calls, and return the sender of each linked span too."""
     senders: dict[int, int] = {}
     while len(new := links.filter(pl.col("sender").is_in(own["sequence"].implode()))):
         senders |= dict(new["sequence", "sender"].rows())
         links = links.join(new, "sequence", "anti")
         ids = pl.concat([own["correlation_id"], new["correlation_id"]])
         own = calls.filter(pl.col("correlation_id").is_in(ids.implode()))
-    legs = []
-    for call in shown_calls(run, own).to_dicts():
-        parent = senders.get(call["sequence"], call["parent"])
-        legs.append(leg_of(call["sequence"], parent, call_name(call, with_kind=False), call))
-    return _with_gaps(legs)
+    return own, senders
+
+
+def _of_calls(calls: pl.DataFrame, senders: dict[int, int], request: object) -> Trace:
+    legs = [
+        leg_of(key, senders.get(key, call["parent"]), call["service"], call)
+        for key, call in zip(calls["sequence"], calls.to_dicts(), strict=True)
+    ]
+    return _with_gaps(legs)._replace(id=None if request is None else str(request))
 
 
 def _links(run: Events, calls: pl.DataFrame) -> pl.DataFrame:
@@ -120,18 +147,19 @@ def _with_id(spans: pl.DataFrame, request: object) -> pl.DataFrame:
 
 
 def _with_gaps(spans: list[Leg]) -> Trace:
+    spans = [span._replace(doubt=NOT_RECORDED) for span in spans]
     spans = sorted(spans, key=lambda span: (span.start, -span.end))
     ends = {span.key: span.end for span in spans}
-    latest: dict[tuple[Hashable, str], Leg] = {}
+    latest: dict[tuple[Hashable, str, str], Leg] = {}
     legs = []
     for span in spans:
-        previous, gap = latest.get((span.parent, span.name)), None
+        previous, gap = latest.get((span.parent, span.name, span.detail)), None
         if previous is not None and previous.has_failed:
-            gap = Leg(None, span.parent, RETRY_DELAY, previous.end, span.start, RETRY_DELAY)
+            gap = wait_for(span.name, span.parent, previous.end, span.start, "retry delay")
         elif span.parent in ends:
             gap = wait_for(span.name, span.parent, ends[span.parent], span.start)
         legs += [gap, span] if gap and gap.end > gap.start + ROUNDING else [span]
-        latest[span.parent, span.name] = span
+        latest[span.parent, span.name, span.detail] = span
 
     # A caller that outlives a failed span has handled the failure, and so has a later attempt.
     final = [span for span in latest.values() if span.end > ends.get(span.parent, -math.inf)]

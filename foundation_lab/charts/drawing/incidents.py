@@ -64,7 +64,7 @@ def lanes_of(time: Timeline) -> list[Lane]:
 def fault_lanes(run: Events | Backdrop, period: Span, write: Formatter) -> list[Lane]:
     """Return a lane for each kind of fault and target, by their starts."""
     first, last = period
-    faults = _with_downtime(run).filter(pl.col("start") <= last, pl.col("end") >= first)
+    faults = with_downtime(run).filter(pl.col("start") <= last, pl.col("end") >= first)
     targets: dict[tuple[str, str], list[Span]] = {}
     rows = faults.sort("start", maintain_order=True).select("kind", "service", "start", "end")
     for kind, service, start, end in rows.iter_rows():
@@ -171,7 +171,7 @@ def _lane(what: str, periods: Sequence[Span], axis: Span, write: Formatter) -> L
     return Lane(what, ", ".join(times), merged(drawn, least))
 
 
-def _with_downtime(run: Events | Backdrop) -> pl.DataFrame:
+def with_downtime(run: Events | Backdrop) -> pl.DataFrame:
     """Return the faults. A crash takes no time, so it is extended until its target is back."""
     faults = fault_spans(run)
     if isinstance(run, Backdrop) or not (faults["duration"] == 0).any():

@@ -52,10 +52,11 @@ class Intervals(NamedTuple):
 
 
 class Request(NamedTuple):
-    """The request behind a point: its id, and a line of code that draws its trace."""
+    """The request behind a point: its id, and code that draws it, or its whole journey."""
 
     id: str
     code: str
+    is_journey: bool = False
 
 
 # -- Marks -----------------------------------------------------------------------------------------
@@ -73,7 +74,7 @@ class _Mark:
             with the same name.
         texts: A text for the tooltip of each point or bar.
         requests: The `Request` or None behind each point or bar; for a heat map, a list for each
-            row. On a page, a click pins its code, and sends its id in the event ``fl-request``.
+            row. A click opens its waterfall in a report, and pins its code in a notebook.
         shows_values: Whether tooltips show the values, too.
         unit: The unit of the vertical values in tooltips.
     """
@@ -141,6 +142,7 @@ class Bars(_Mark):
         starts: Where each bar begins; by default at 0, or on the bar below it in a stack.
         width: The width of all bars or of each one; by default most of the room between two places.
         rim: The width of the outline in pixels, which keeps short bars visible.
+        is_hatched: Whether they are hatched, which means waiting.
         labels: Written behind the bars, or within them if they have `starts`.
     """
 
@@ -152,6 +154,7 @@ class Bars(_Mark):
     starts: Values | None = None
     width: float | Values | None = None
     rim: float = 0
+    is_hatched: bool = False
     labels: Sequence[str] = ()
 
 

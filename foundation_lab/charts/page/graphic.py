@@ -12,7 +12,9 @@ from typing import TYPE_CHECKING, Any, Final
 import msgspec
 
 from foundation_lab.charts.page.layout import layout_of
+from foundation_lab.charts.page.waterfalls import figure_of_waterfall
 from foundation_lab.charts.palette import variables
+from foundation_lab.charts.shapes.waterfall import WaterfallChart
 from foundation_lab.charts.svg.elements import PICTURE_WIDTH, safe, theme_rules
 
 if TYPE_CHECKING:
@@ -94,8 +96,10 @@ def graphic_of(figure: Chart | Graphic, *, has_title: bool = True) -> Graphic:
     """Return a chart as a page shows it, with its notes but without its finding."""
     if isinstance(figure, Graphic):
         return figure
+    if isinstance(figure, WaterfallChart):
+        return Graphic(figure.title, *figure_of_waterfall(figure), ("waterfall.js",))
     html, height, data = layout_of(figure, figure.title if has_title else "")
-    return Graphic(figure.title, html, height, data, ("chart.js",))
+    return Graphic(figure.title, html, height, data, ("tooltips.js", "chart.js"))
 
 
 @cache

@@ -40,6 +40,14 @@ _DIGITS: Final = 9
 """Shares are rounded to this many decimals, so that equal positions compare equal."""
 
 
+class Offer(NamedTuple):
+    """A request that a stop leads to, with the number of its name and the height of its point."""
+
+    line: int
+    y: float
+    request: Request
+
+
 class Stop(NamedTuple):
     """A place with a tooltip: a heading, and a text for each of the track's names."""
 
@@ -48,7 +56,7 @@ class Stop(NamedTuple):
     y: float | None
     heading: str
     texts: Sequence[str]
-    request: Request | None = None
+    offers: Sequence[Offer] = ()
 
 
 class Track(NamedTuple):
@@ -75,7 +83,7 @@ class Lists:
 
 def packed(track: Track, lists: Lists) -> dict[str, Any]:
     """Return a track as the script reads it: by column, and each column by its number."""
-    lefts, rights, ys, headings, texts, requests = zip(*track.stops, strict=True)
+    lefts, rights, ys, headings, texts, offers = zip(*track.stops, strict=True)
 
     def positions(shares: Sequence[float | None]) -> int:
         return lists.add([None if each is None else round(WIDTH * each) for each in shares])
@@ -87,13 +95,17 @@ def packed(track: Track, lists: Lists) -> dict[str, Any]:
         "y": positions(ys[:1] if len(set(ys)) == 1 else ys),
         "headings": lists.add(headings),
         "lines": [(name, lists.add(column)) for name, column in columns],
-        # The lines of code differ only in the id, so the text around it is shared too.
         "requests": {
-            place: (each.id, lists.add(each.code.split(each.id or None)))
-            for place, each in enumerate(requests)
-            if each is not None
+            place: [(line, round(WIDTH * y), *packed_code(each, lists)) for line, y, each in own]
+            for place, own in enumerate(offers)
+            if own
         },
     }
+
+
+def packed_code(request: Request, lists: Lists) -> tuple[str, int]:
+    """Return the id, and the number of the code around it, which is the same for many requests."""
+    return request.id, lists.add(request.code.split(request.id or None))
 
 
 def tracks_of(plot: Plot, y: Ruler) -> list[Track]:
@@ -131,19 +143,25 @@ def _is_curve(mark: Mark, x: Ruler, y: Ruler) -> bool:
     return isinstance(mark, Line) or (isinstance(mark, Points) and x.has_names)
 
 
-def _text(mark: Mark, n: int, values: Sequence[float], ruler: Ruler) -> str:
+def _text(mark: Mark, n: int, values: Sequence[float], ruler: Ruler, *known: str) -> str:
     """Return the words on a point, given its value and perhaps the ends of its interval."""
-    parts = [mark.texts[n]] if len(mark.texts) else []
+    text = mark.texts[n] if len(mark.texts) else ""
     if mark.shows_values and ruler.scale.axis.is_visible and math.isfinite(values[0]):
         value, *ends = [ruler.amount(each, mark.unit) for each in values]
-        has_interval = len(set(ends)) > 1 and all(map(math.isfinite, values))
-        parts.append(f"{value} [{', '.join(ends)}]" if has_interval else value)
-    lines = ": ".join(filter(None, parts)).split("\n")
+        if len(set(ends)) > 1 and all(map(math.isfinite, values)):
+            value = f"{value} [{', '.join(ends)}]"
+        if isinstance(mark, Line):  # its text is a remark on the value, and a dot's is a name
+            remark = _without(f"{text}: ", *known).removesuffix(": ")
+            text = value + (remark and f" ({remark})")
+        else:
+            text = ": ".join(filter(None, [text, value]))
+    lines = _without(text, *known).split("\n")
     return "\n".join(shortened(line, LONGEST_TOOLTIP) for line in lines)
 
 
-def _request(requests: Sequence[Request | None], n: int) -> Request | None:
-    return requests[n] if len(requests) else None
+def _offers(requests: Sequence[Request | None], n: int, y: float, line: int = 0) -> list[Offer]:
+    request = requests[n] if len(requests) else None
+    return [] if request is None else [Offer(line, y if math.isfinite(y) else 1, request)]
 
 
 def _without(text: str, *known: str) -> str:
@@ -196,15 +214,16 @@ def _joint_track(curves: Sequence[_Curve], x: Ruler) -> Track:
         return Track([], [])
     lefts, rights = _stops_of(curves, x)
     found = [curve.points_at((lefts + rights) / 2) for curve in curves]
+    heights = [curve.ruler.scale.shares(curve.values[0]) for curve in curves]
     stops = []
     for left, right, *points in zip(lefts.tolist(), rights.tolist(), *found, strict=True):
-        heading, texts, request = x.place(left, right), [], None
-        for (mark, *_, values, ruler), n in zip(curves, points, strict=True):
-            text = "" if n is None else _text(mark, n, values[:, n].tolist(), ruler)
-            texts.append(_without(text, mark.name, heading, mark.name))
+        heading, texts, offers = x.place(left, right), [""] * len(curves), []
+        for line, ((mark, *_, values, ruler), n) in enumerate(zip(curves, points, strict=True)):
             if n is not None:
-                request = request or _request(mark.requests, n)
-        stops.append(Stop(left, right, None, heading, texts, request))
+                known = mark.name, heading, mark.name
+                texts[line] = _text(mark, n, values[:, n].tolist(), ruler, *known)
+                offers += _offers(mark.requests, n, float(heights[line][n]), line)
+        stops.append(Stop(left, right, None, heading, texts, offers))
     return Track([curve.mark.name for curve in curves], stops)
 
 
@@ -269,12 +288,12 @@ def _items(mark: Line | Points | Bars, placed: Placed, x: Ruler, y: Ruler) -> It
         text = _without(text, heading)
         if mark.name not in text:
             text = f"{mark.name}: {text}"
-        yield Stop(left, right, height, heading, [text], _request(mark.requests, n))
+        yield Stop(left, right, height, heading, [text], _offers(mark.requests, n, height))
 
 
 def _row_track(stops: Sequence[Stop], y: float) -> Track:
     """Return a row with one tooltip for a few dots or bars, and otherwise with one for each."""
-    if len(stops) > _MOST_LISTED or any(stop.request for stop in stops):
+    if len(stops) > _MOST_LISTED or any(stop.offers for stop in stops):
         return Track([""], _fewer(stops))
     left, right = min(stop.left for stop in stops), max(stop.right for stop in stops)
     lines = dict.fromkeys(stop.texts[0] for stop in stops)
@@ -302,7 +321,7 @@ def _heat_tracks(heat: Heat, placed: Placed, x: Ruler, y: Ruler) -> Iterator[Tra
                 text = y.amount(values[column], heat.unit or heat.name or " ")
             else:
                 text = ""
-            request = _request(heat.requests[row], column) if len(heat.requests) else None
-            stops.append(Stop(xs[column], xs[column + 1], middle, heading, [text], request))
+            offers = _offers(heat.requests[row], column, middle) if len(heat.requests) else []
+            stops.append(Stop(xs[column], xs[column + 1], middle, heading, [text], offers))
         if np.isfinite([middle, *xs]).all():
             yield Track([name], stops)

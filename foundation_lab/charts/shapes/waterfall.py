@@ -1,26 +1,36 @@
-"""A waterfall: spans of time in rows, each indented below the one that started it."""
+"""A waterfall: spans of time in rows, each indented below the one that started it.
+
+`Waterfall` holds all that is shown. This module draws it for plotly and for pictures, and
+``waterfall.js`` for pages, where its rows can wrap and fold.
+"""
 
 from __future__ import annotations
 
-from dataclasses import replace
+import math
+from collections import defaultdict
+from dataclasses import dataclass, replace
+from enum import Enum
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from foundation_lab.charts.drawing.canvas import Canvas
-from foundation_lab.charts.drawing.chart import USUAL_MARGINS, Axis, Chart, Margins
+from foundation_lab.charts.drawing.chart import USUAL_MARGINS, Axis, Chart
 from foundation_lab.charts.drawing.labels import fitted
-from foundation_lab.charts.drawing.marks import Bars, Label, Marker, Points, Position, Share
+from foundation_lab.charts.drawing.marks import Bars, Label, Line, Marker, Points, Position, Share
 from foundation_lab.charts.drawing.texts import text_width
-from foundation_lab.charts.palette import BLACK, RED
+from foundation_lab.charts.palette import BLACK, RED, SOFT, translucent
+from foundation_lab.prose import plain
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
+MODEL_TIME: Final = "model time"
+"""The unit of a model that does not state its own."""
+
 _THINNEST_BAR: Final = 0.003
 """A bar with this share of the axis is about two pixels wide."""
 
-# The heights of bars, as shares of a row.
-_THIN: Final = 0.3
-_THICK: Final = 0.75
+_PALE: Final = 0.4
+"""The opacity of a row that the whole did not wait for."""
 
 _INDENT: Final = 12
 _DEEPEST: Final = 16
@@ -29,44 +39,102 @@ _DEEPEST: Final = 16
 _BESIDE_TEXT: Final = 12
 """The pixels between a column of texts and the bars, or the edge of the chart."""
 
-_LONGEST_NAME: Final = 86
-"""The characters of a row's name, which has a service and an operation."""
+_LONGEST_NAME: Final = 72
+"""The characters of a row's name, with its operation and its wrappers."""
+
+
+class Phase(Enum):
+    """What a span did for some time, in the words of the legend."""
+
+    WAITING = "waiting"
+    WORKING = "working"
+    EITHER = "waiting or working"
+    BELOW = "in a call below"
+
+
+_HEIGHTS: Final = {Phase.WAITING: 0.55, Phase.WORKING: 0.55, Phase.EITHER: 0.3}
+"""Of the bars, as shares of a row."""
 
 
 class Span(NamedTuple):
     """A row of a waterfall. Times count from the start of the axis, in its unit.
 
     Attributes:
-        name: The text on its left, which is indented by its `depth`.
-        result: The text on its right, which is red if it `has_failed`.
-        state: Its name in the legend. Spans in one state have the same `colour`.
-        is_thin: Whether its bar is thin.
-        thick_parts: The start, end and tooltip of the parts that are thick nevertheless.
+        name: What was called.
+        detail: The smaller text beside the name.
+        failure: Why it failed, if it did.
+        parts: What it did from its start to its end.
+        figures: A text for each column.
+        is_aside: Whether it ran beside the critical path.
+        rank: The spans up to any rank form a tree, so the others can be hidden.
     """
 
     name: str
+    detail: str
+    failure: str
+    colour: str
     depth: int
     start: float
     end: float
-    result: str
-    has_failed: bool
-    state: str
-    colour: str
-    tooltip: str
-    is_thin: bool = False
-    thick_parts: Sequence[tuple[float, float, str]] = ()
+    parts: Sequence[tuple[Phase, float, float]]
+    figures: Sequence[str]
+    is_aside: bool
+    rank: int
+
+    def outlasts(self, length: float) -> bool:
+        """Return whether it ends visibly after an axis."""
+        return self.end > (1 + _THINNEST_BAR) * length
 
 
-def waterfall(
-    title: str, spans: Sequence[Span], length: float, unit: str, notes: Sequence[str] = ()
-) -> Chart:
-    """Return a waterfall whose axis has a `length` in some `unit`.
+class Waterfall(NamedTuple):
+    """A trace as it is shown. Its sentences have names in backticks.
 
-    A span that is too short for a bar is a diamond, and one that outlasts the axis is marked.
+    Attributes:
+        context: Its run, its id and its start.
+        columns: The headings of the figures of each span.
+        total: The number of spans that it has, of which `spans` may be the main ones.
+        length: That of its axis, in the `unit`.
+        notes: Clauses on what it cannot tell.
     """
-    names = fitted([span.name for span in spans], _LONGEST_NAME)
-    spans = [span._replace(name=name) for span, name in zip(spans, names, strict=True)]
-    times = Axis(f"time since the start ({unit})", range=(0, length))
+
+    context: str
+    verdict: str
+    columns: Sequence[str]
+    spans: Sequence[Span]
+    total: int
+    length: float
+    unit: str
+    notes: Sequence[str]
+
+    def main(self, most: int) -> Waterfall:
+        """Return it with at most so many spans."""
+        return self._replace(spans=[span for span in self.spans if span.rank < most])
+
+    @property
+    def title(self) -> str:
+        """The verdict as plain text."""
+        return plain(self.verdict).removesuffix(".")
+
+    @property
+    def remarks(self) -> list[str]:
+        """The notes, and one on any spans that are left out."""
+        if len(self.spans) == self.total:
+            return [*self.notes]
+        return [*self.notes, f"the main {len(self.spans):,} of {self.total:,} rows"]
+
+
+@dataclass(frozen=True, eq=False, kw_only=True)
+class WaterfallChart(Chart):
+    """A chart that keeps the `waterfall` which it shows, since a page lays that out itself."""
+
+    waterfall: Waterfall
+
+
+def chart_of(waterfall: Waterfall) -> WaterfallChart:
+    """Return a waterfall as a chart, with its verdict as the title."""
+    spans, length = waterfall.spans, waterfall.length
+    names = fitted([": ".join(filter(None, span[:2])) for span in spans], _LONGEST_NAME)
+    times = Axis(f"time since the start ({waterfall.unit})", range=(0, length))
     if not length:
         times = replace(times, range=(None, None), ticks=[0])
     rows = Axis(
@@ -74,77 +142,105 @@ def waterfall(
         ticks=range(len(spans)),
         tick_labels=names,
         is_labelled=False,  # the labels of an axis cannot be indented
+        grid=None,
     )
-    height = min(26 * len(spans), 200 + 16 * len(spans)) - 20  # many rows are closer together
-    canvas = Canvas(title, times, rows, panel_height=height)
-    canvas.notes += notes
-
-    thinnest = _THINNEST_BAR * length
-    late = {row for row, span in enumerate(spans) if span.end - length > thinnest}
-    brief = {row for row, span in enumerate(spans) if span.end - span.start <= thinnest} - late
-    for state in dict.fromkeys(span.state for span in spans):
-        own = {row: span for row, span in enumerate(spans) if span.state == state}
-        for bars in _bars(own, length):
-            canvas.add(bars)
-        if starts := {row: span.start for row, span in own.items() if row in brief}:
-            canvas.add(_markers(spans, starts, Marker(10, "diamond")))
-        if ends := {row: length for row in own if row in late}:
-            canvas.add(_markers(spans, ends, Marker(10, "triangle-right")))
-    if brief:
-        canvas.notes.append("diamond: too short for a bar")
-    if late:
-        canvas.notes.append("triangle: ended after the request")
-    return canvas.finish(bars="overlay", margins=_add_texts(canvas, spans))
+    height = min(30 * len(spans), 240 + 16 * len(spans)) - 20  # many rows are closer together
+    canvas = Canvas(waterfall.title, times, rows, panel_height=height)
+    canvas.notes += [waterfall.context, *waterfall.remarks]
+    if any(span.is_aside for span in spans):
+        canvas.notes.append("pale: not on the critical path")
+    tooltips = [_tooltip(span, waterfall.columns) for span in spans]
+    for mark in (*_parts(waterfall, tooltips), *_markers(waterfall, tooltips)):
+        canvas.add(mark)
+    margins = USUAL_MARGINS._replace(
+        left=_add_names(canvas, spans, names), right=_add_figures(canvas, waterfall)
+    )
+    chart = canvas.finish(bars="overlay", margins=margins)
+    return WaterfallChart(**vars(chart), waterfall=waterfall)
 
 
-def _bars(spans: dict[int, Span], length: float) -> Iterator[Bars]:
-    """Yield the thin and the thick bars of the spans in one state, which are given by row."""
-    first, *_ = spans.values()
-    by_width: dict[float, list[tuple[int, float, float, str]]] = {_THIN: [], _THICK: []}
-    for row, span in spans.items():
-        by_width[_THIN if span.is_thin else _THICK].append(
-            (row, span.start, span.end, span.tooltip)
-        )
-        by_width[_THICK] += [(row, *part) for part in span.thick_parts]
-    for width, bars in by_width.items():
-        if bars:
-            yield Bars(
-                first.state,
-                [row for row, *_ in bars],
-                [min(end, length) - min(start, length) for _, start, end, _ in bars],
-                first.colour,
-                is_horizontal=True,
-                starts=[min(start, length) for _, start, _, _ in bars],
-                width=width,
-                texts=[tooltip for *_, tooltip in bars],
-                shows_values=False,
-            )
+def _tooltip(span: Span, columns: Sequence[str]) -> str:
+    figures = (f"{name}: {text}" for name, text in zip(columns, span.figures, strict=True) if text)
+    return "\n".join([" · ".join(filter(None, span[:3])), *figures])
 
 
-def _markers(spans: Sequence[Span], times: dict[int, float], marker: Marker) -> Points:
-    """Return a marker at a time in each of some rows, whose spans are in one state."""
-    first = spans[min(times)]
-    return Points(
-        first.state,
-        list(times.values()),
-        list(times),
-        first.colour,
-        marker=marker,
-        texts=[spans[row].tooltip for row in times],
+def _parts(waterfall: Waterfall, tooltips: Sequence[str]) -> Iterator[Bars | Line]:
+    """Yield the parts of each phase and colour, after an empty grey mark for the legend."""
+    length = waterfall.length
+    found: dict[Phase, dict[str, list[tuple[int, float, float]]]] = defaultdict(dict)
+    for row, span in enumerate(waterfall.spans):
+        colour = translucent(span.colour, _PALE) if span.is_aside else span.colour
+        for phase, start, end in span.parts:
+            if start < length:
+                found[phase].setdefault(colour, []).append((row, start, min(end, length)))
+    for phase in filter(found.__contains__, Phase):
+        yield _mark(phase, SOFT, [(0, math.nan, math.nan)], ())
+        for colour, parts in found[phase].items():
+            yield _mark(phase, colour, parts, [tooltips[row] for row, *_ in parts])
+
+
+def _mark(
+    phase: Phase, colour: str, parts: Sequence[tuple[int, float, float]], texts: Sequence[str]
+) -> Bars | Line:
+    if phase is Phase.BELOW:
+        x = [time for _, start, end in parts for time in (start, end, math.nan)]
+        y = [row for row, *_ in parts for _ in range(3)]
+        texts = [text for text in texts for _ in range(3)]
+        return Line(phase.value, x, y, colour, width=2, texts=texts, shows_values=False)
+    return Bars(
+        phase.value,
+        [row for row, *_ in parts],
+        [end - start for _, start, end in parts],
+        colour,
+        is_horizontal=True,
+        starts=[start for _, start, _ in parts],
+        width=_HEIGHTS[phase],
+        rim=1 if texts else 0,
+        is_hatched=phase is Phase.WAITING,
+        texts=texts,
         shows_values=False,
     )
 
 
-def _add_texts(canvas: Canvas, spans: Sequence[Span]) -> Margins:
-    """Add the texts on both sides of the bars, and return the room that they need."""
+def _markers(waterfall: Waterfall, tooltips: Sequence[str]) -> Iterator[Points]:
+    """Yield the ends of the spans that failed, took no time, or outlasted the axis."""
+    length, ends = waterfall.length, defaultdict(list)
+    for row, span in enumerate(waterfall.spans):
+        if span.outlasts(length):
+            ends["went on", SOFT, Marker(10, "triangle-right")].append((length, row))
+        elif span.failure:
+            ends["failed", RED, Marker(12, "x")].append((span.end, row))
+        elif span.start == span.end:
+            ends["took no time", SOFT, Marker(8, "diamond")].append((span.end, row))
+    for (name, colour, marker), points in ends.items():
+        times, rows = map(list, zip(*points, strict=True))
+        texts = [tooltips[row] for row in rows]
+        yield Points(name, times, rows, colour, marker=marker, texts=texts, shows_values=False)
+
+
+def _add_names(canvas: Canvas, spans: Sequence[Span], names: Sequence[str]) -> int:
+    """Add the texts on the left, and return the room that they need."""
+    texts = [
+        " · ".join(filter(None, [name, span.failure]))
+        for name, span in zip(names, spans, strict=True)
+    ]
     indents = [_INDENT * min(span.depth, _DEEPEST) for span in spans]
-    names = max(indent + text_width(span.name) for indent, span in zip(indents, spans, strict=True))
-    for row, (span, indent) in enumerate(zip(spans, indents, strict=True)):
-        left = Position(Share(0), row, right=indent - names - _BESIDE_TEXT)
-        canvas.annotate(Label(span.name, left, side="left"))
-        right = Position(Share(1), row, right=_BESIDE_TEXT)
-        canvas.annotate(Label(span.result, right, RED if span.has_failed else BLACK, side="left"))
-    return USUAL_MARGINS._replace(
-        left=max(round(names) + 2 * _BESIDE_TEXT, USUAL_MARGINS.left),
-        right=round(max(text_width(span.result) for span in spans)) + 2 * _BESIDE_TEXT,
-    )
+    width = max(indent + text_width(text) for indent, text in zip(indents, texts, strict=True))
+    for row, (span, text, indent) in enumerate(zip(spans, texts, indents, strict=True)):
+        left = Position(Share(0), row, right=indent - width - _BESIDE_TEXT)
+        canvas.annotate(Label(text, left, RED if span.failure else BLACK, side="left"))
+    return max(round(width) + 2 * _BESIDE_TEXT, USUAL_MARGINS.left)
+
+
+def _add_figures(canvas: Canvas, waterfall: Waterfall) -> int:
+    """Add the columns on the right, and return the room that they need."""
+    right = 0.0
+    for column, heading in enumerate(waterfall.columns):
+        texts = [span.figures[column] for span in waterfall.spans]
+        right += max(map(text_width, [heading, *texts])) + _BESIDE_TEXT
+        top = Position(Share(1), Share(1), right=right)
+        canvas.annotate(Label(heading, top, SOFT, side="right", edge="bottom"))
+        for row, text in enumerate(texts):
+            if text:
+                canvas.annotate(Label(text, Position(Share(1), row, right=right), side="right"))
+    return round(right) + _BESIDE_TEXT

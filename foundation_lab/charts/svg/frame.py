@@ -165,6 +165,9 @@ class Frame:
         path = "".join(elements.rectangle(xs[:, n], ys[:, n]) for n in np.flatnonzero(is_visible))
         area = path and elements.area(path, bars.colour, bars.colour, bars.rim)
         labels = (self._bar_label(bars, n, xs[:, n], ys[:, n]) for n in range(len(bars.labels)))
+        if bars.is_hatched and path:
+            outline = self._stretched(elements.stroke(path, bars.colour))
+            return elements.hatched(self._stretched(area)) + outline + "".join(labels)
         return self._stretched(area) + "".join(labels)
 
     def _bar_label(self, bars: Bars, n: int, xs: Numbers, ys: Numbers) -> str:

@@ -65,6 +65,8 @@ def _keys(mark: Mark) -> list[Key]:
             symbol = _first_symbol(mark.marker)
             size = min(np.max(mark.marker.size, initial=0), _LARGEST_MARKER)
             shape = elements.markers(mark.colour, elements.marker("0", "0", symbol, size))
+        case Bars() if mark.is_hatched:
+            shape = elements.hatched(swatch(mark.colour)) + elements.stroke(_SQUARE, mark.colour)
         case Bars() | Band():
             shape = swatch(mark.colour)
         case Heat():

@@ -55,7 +55,7 @@ def timeline(evidence: Evidence) -> View | None:
     height = _HEADING_HEIGHT * len(lists) + sum(lists)
     return View(
         "Unusual periods",
-        f'<div class="timeline">{"".join(parts)}</div>',
+        f'<div class="incidents">{"".join(parts)}</div>',
         height,
         {},
         ("incidents.js",),

@@ -218,7 +218,7 @@ def test_waterfall_names_operations_and_the_clock_time():
     figure = charts.waterfall(shop(count=2, more=[span]))
     assert figure.layout.yaxis.ticktext[0].startswith("db: SELECT")
     assert figure.layout.yaxis.ticktext[0].endswith("FROM stock")
-    assert "began at 12:01:00 UTC" in figure.to_json()
+    assert "started at 12:01:00 UTC" in figure.to_json()
 
 
 def test_imported_recording_shows_wall_clock_time(two_faults):

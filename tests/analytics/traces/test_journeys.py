@@ -17,23 +17,16 @@ from foundation_lab import (
     lab,
     telemetry,
 )
-from foundation_lab.analytics.traces.legs import Leg, Trace, rows_of
+from foundation_lab.analytics.traces.legs import Leg, Trace
+from foundation_lab.analytics.traces.rows import rows_of
 from foundation_lab.reporting import charts
 from foundation_lab.services.retry.backoff import Fixed
 from foundation_lab.workloads import timestamps
+from tests.analytics.traces import reading
 
 
 def rows(run, request=None):
-    """Return the indented name, the state, the start and the end of each bar."""
-    figure = charts.waterfall(run, request, journey=True)
-    names = figure.layout.annotations[::2]
-    found = {}
-    for trace in figure.select_traces({"type": "bar"}):
-        for row, start, length in zip(trace.y, trace.base, trace.x, strict=True):
-            name = " " * round((names[row].xshift - names[0].xshift) / 12) + names[row].text
-            found[row] = (name, trace.name, round(start, 6), round(start + length, 6))
-    assert figure.layout.xaxis.range == pytest.approx((0, max(row[3] for row in found.values())))
-    return [found[row] for row in sorted(found)]
+    return reading.rows(run, request, journey=True)
 
 
 def title(run, request=None):
@@ -56,56 +49,52 @@ def billing(until=50, *, at=(1,), error_rate=0, delay=0, workers=1, redrive=None
 def test_slowest_journey_shows_its_delay_its_wait_and_its_consumer():
     run = billing(at=(1, 2), delay=2)
     assert rows(run) == [
-        ("web", "ok", 0, 0),
-        (" bills", "ok", 0, 0),
-        ("  delivery delay", "waiting", 0, 2),
-        ("  waiting in bills", "waiting", 2, 5),
-        ("  biller", "ok", 5, 9),
-        ("   bank", "ok", 5, 9),
+        ("web", 0, 0, 0, 0),
+        (" bills | delivery delay", 0, 2, 2, 0),
+        (" bills | message to biller", 2, 9, 3, 0),
+        ("  bank", 5, 9, 0, 4),
     ]
     assert "9 s" in title(run)
     assert rows(run.between(1.5, 3)) == rows(run)
     first = run.work("journeys")["correlation_id"][0]
-    assert rows(run, first)[-1] == rows(run, 0)[-1] == ("   bank", "ok", 2, 6)
+    assert rows(run, first)[-1] == rows(run, 0)[-1] == ("  bank", 2, 6, 0, 4)
 
 
 def test_redeliveries_end_in_a_dead_letter_that_waits_only_if_it_is_redriven():
     options = {"error_rate": 1, "max_deliveries": 2, "retry_delay": 3}
     run = billing(**options)
-    assert rows(run)[2:] == [
-        ("  biller", "error", 0, 4),
-        ("   bank", "error", 0, 4),
-        ("  retry delay", "retry delay", 4, 7),
-        ("  biller (delivery 2)", "error", 7, 11),
-        ("   bank", "error", 7, 11),
-        ("  dead-lettered", "error", 11, 11),
-        ("   dead", "ok", 11, 11),
+    assert rows(run)[1:] == [
+        (" bills | message to biller | BackendError", 0, 4, 0, 0),
+        ("  bank | error", 0, 4, 0, 4),
+        (" bills | retry delay", 4, 7, 3, 0),
+        (" bills | message to biller, delivery 2 | BackendError", 7, 11, 0, 0),
+        ("  bank | error", 7, 11, 0, 4),
+        (" bills | dead-lettered | delivery_limit", 11, 11, 0, 0),
+        ("  dead", 11, 11, 0, 0),
     ]
     assert "delivery_limit" in title(run)
-    assert rows(billing(**options, redrive=21))[9:13] == [
-        ("    waiting in dead", "waiting", 11, 20),
-        ("    redriven", "ok", 20, 20),
-        ("     bills", "ok", 20, 20),
-        ("      biller", "error", 20, 24),
+    assert rows(billing(**options, redrive=21))[7:10] == [
+        ("  dead | redriven", 11, 20, 9, 0),
+        ("   bills | message to biller | BackendError", 20, 24, 0, 0),
+        ("    bank | error", 20, 24, 0, 4),
     ]
 
 
 def test_deliveries_overlap_after_a_visibility_timeout():
-    assert rows(billing(visibility_timeout=3, workers=2, max_deliveries=2))[2:7] == [
-        ("  biller", "timeout", 0, 4),
-        ("   bank", "ok", 0, 4),
-        ("  biller (delivery 2)", "timeout", 3, 8),
-        ("   bank", "ok", 3, 8),
-        ("    waiting for bank", "waiting", 3, 4),
+    assert rows(billing(visibility_timeout=3, workers=2, max_deliveries=2))[1:5] == [
+        (" bills | message to biller | visibility_timeout", 0, 4, 0, 0),
+        ("  bank", 0, 4, 0, 4),
+        (" bills | message to biller, delivery 2 | delivery_limit", 3, 8, 0, 0),
+        ("  bank", 3, 8, 1, 4),
     ]
 
 
 def test_unfinished_work_lasts_until_the_end_of_the_run():
     run = billing(until=4, at=(1, 2))
-    assert rows(run)[2:] == [("  biller", "in flight", 0, 3)]
+    assert rows(run)[1:] == [(" bills | message to biller · in flight", 0, 3, 0, 0)]
     second = run.requests["correlation_id"][1]
-    assert rows(run, second)[2:] == [("  waiting in bills", "waiting", 0, 2)]
-    assert rows(billing(until=4, delay=9))[2:] == [("  delivery delay", "waiting", 0, 3)]
+    assert rows(run, second)[1:] == [(" bills | waiting", 0, 2, 2, 0)]
+    assert rows(billing(until=4, delay=9))[1:] == [(" bills | delivery delay", 0, 3, 3, 0)]
 
 
 def test_fan_out_and_chained_queues_are_followed():
@@ -121,13 +110,10 @@ def test_fan_out_and_chained_queues_are_followed():
     Consumer(sim, "sink", second, lambda _: sim.timeout(2))
     Workload(sim, "web", timestamps([1]), lambda: first.publish("job"))
     sim.run(until=10)
-    assert rows(sim.recording)[2:] == [
-        ("  splitter", "ok", 0, 1),
-        ("   second", "ok", 1, 1),
-        ("    sink", "ok", 1, 3),
-        ("   second", "ok", 1, 1),
-        ("    waiting in second", "waiting", 1, 3),
-        ("    sink", "ok", 3, 5),
+    assert rows(sim.recording)[1:] == [
+        (" first | message to splitter", 0, 1, 0, 1),
+        ("  second | message to sink", 1, 3, 0, 2),
+        ("  second | message to sink", 1, 5, 2, 2),
     ]
 
 
@@ -138,21 +124,17 @@ def test_backoff_lies_between_attempts_even_in_an_unfinished_request():
     Workload(sim, "web", timestamps([1, 10]), lambda: retry.call(db.request))
     sim.run(until=16)
     run = sim.recording
-    start = [
-        (" retry", "error", 0, 2),
-        ("  db", "error", 0, 2),
-        (" retry delay", "retry delay", 2, 5),
-    ]
-    assert rows(run)[:5] == [("web", "error", 0, 7), *start, (" retry (attempt 2)", "error", 5, 7)]
+    start = [(" db | attempt 1 | error", 0, 2, 0, 2), (" retry | backoff", 2, 5, 3, 0)]
+    assert rows(run)[1:] == [*start, (" db | attempt 2 | error", 5, 7, 0, 2)]
     unfinished = run.frame("request.started")["correlation_id"][1]
-    assert rows(run, unfinished) == [("web", "in flight", 0, 6), *start]
+    assert rows(run, unfinished) == [("web | in flight", 0, 6, 0, 0), *start]
 
 
-def test_session_has_a_row_for_each_message():
+def test_session_that_is_the_whole_journey_has_a_row_for_each_message():
     run = lab.run("agents_vote", until=15)
     session = run.sessions.row(0, named=True)
     first, *others = rows(run, session["session_id"])
-    assert first == ("majority_vote", "ok", 0, pytest.approx(1000 * session["duration"]))
+    assert first[:3] == ("majority_vote", 0, pytest.approx(1000 * session["duration"]))
     assert sum("→" in name and name[0] == " " for name, *_ in others) == session["messages"]
 
 
@@ -169,11 +151,7 @@ def test_simpy_entity_shows_its_waits_in_model_time():
         for _ in range(5):
             env.process(customer())
         env.run()
-    assert rows(runs[0], 1) == [
-        ("customer", "ok", 0, 200),
-        (" waiting for desk", "waiting", 0, 100),
-        (" desk", "ok", 100, 200),
-    ]
+    assert rows(runs[0], 1) == [("customer", 0, 200, 0, 0), (" desk", 0, 200, 100, 100)]
 
 
 def test_application_shows_the_spans_of_one_request():
@@ -182,7 +160,7 @@ def test_application_shows_the_spans_of_one_request():
             with telemetry.span("page"), pytest.raises(KeyError), telemetry.span("cache"):
                 raise KeyError
     request = runs[0].work("cache")["span_id"][0]
-    assert [row[:2] for row in rows(runs[0], request)] == [("page", "ok"), (" cache", "error")]
+    assert [row[0] for row in rows(runs[0], request)] == ["page", " cache | error"]
     assert "failed" not in title(runs[0])
 
 
@@ -191,10 +169,9 @@ def test_gaps_between_traced_calls_are_waits_and_retry_delays():
     calls = [(0, None, "api", 0, 1, "ok"), (1, 0, "job", 3, 4, "error"), (2, 0, "job", 6, 9, "ok")]
     frame = pl.DataFrame(calls, columns, orient="row")
     assert rows(frame)[1:] == [
-        (" waiting for job", "waiting", 1, 3),
-        (" job", "error", 3, 4),
-        (" retry delay", "retry delay", 4, 6),
-        (" job", "ok", 6, 9),
+        (" job | error", 1, 4, 2, 0),
+        (" job | retry delay", 4, 6, 2, 0),
+        (" job", 6, 9, 0, 0),
     ]
     assert ["failed" in title(frame.head(count)) for count in (2, 3)] == [True, False]
 
@@ -213,7 +190,7 @@ def test_consumer_in_a_linked_trace_belongs_to_the_journey(tmp_path):
     path = tmp_path / "spans.json"
     path.write_text(json.dumps({"resourceSpans": [{"scopeSpans": [{"spans": spans}]}]}), "utf-8")
     found = [row[1:] for row in rows(formats.read(path))]
-    assert found == [("ok", 0, 1), ("waiting", 1, 3), ("ok", 3, 7)]
+    assert found == [(0, 1, 0, 0), (1, 7, 2, 0)]
 
 
 def test_too_many_legs_keep_the_last_the_failed_and_the_longest_with_their_parents():
@@ -224,7 +201,8 @@ def test_too_many_legs_keep_the_last_the_failed_and_the_longest_with_their_paren
         "last": (8, 9, "ok"),
     }
     legs = [Leg(0, None, "root", 0, 0, "ok"), *(Leg(None, 0, n, *t) for n, t in times.items())]
-    kept = [[row.leg.name for row in rows_of(Trace(legs[0], legs), most)] for most in (2, 3, 4)]
+    found = rows_of(Trace(legs[0], legs), horizon=9)
+    kept = [[row.leg.name for row in found if row.rank < most] for most in (2, 3, 4)]
     assert kept == [["root", "last"], ["root", "bad", "last"], ["root", "long", "bad", "last"]]
 
 
@@ -250,6 +228,11 @@ def test_waits_between_spans_are_labelled_as_inferred():
 
 def test_too_many_legs_keep_a_short_one_that_was_waited_for_before_a_long_one_beside_it():
     root = Leg(0, None, "root", 0, 10, "ok")
-    beside, awaited = Leg(1, 0, "beside", 0, 9, "ok"), Leg(2, 0, "awaited", 1, 2, "ok")
-    trace = Trace(root, [root, beside, awaited._replace(critical=[(1, 2)])])
-    assert [row.leg.name for row in rows_of(trace, 2)] == ["root", "awaited"]
+    beside, awaited = Leg(1, 0, "beside", 1, 9, "ok"), Leg(2, 0, "awaited", 0, 1, "ok")
+    found = rows_of(Trace(root, [root, beside, awaited, Leg(3, 0, "last", 1, 10, "ok")]), 10)
+    assert [row.leg.name for row in found if row.rank < 3] == ["root", "awaited", "last"]
+
+
+def test_spans_that_are_each_others_parents_are_all_drawn():
+    legs = [Leg(0, 1, "a", 0, 2, "ok"), Leg(1, 0, "b", 0, 1, "ok"), Leg(2, 2, "c", 0, 1, "ok")]
+    assert sorted(row.leg.name for row in rows_of(Trace(legs[0], legs), 2)) == ["a", "b", "c"]

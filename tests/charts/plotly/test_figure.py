@@ -53,7 +53,7 @@ def test_edited_figure_and_its_copy_have_no_picture_but_the_original_has(name):
 
 def test_names_stay_text():
     svg = charts.waterfall(burst(f"\x1b{ATTACK}")).svg()
-    assert any("</script>" in each for each in texts(svg))
+    assert any("</script>" in each for each in texts(svg) - {None})
     assert not ET.fromstring(svg).findall(".//{*}script")
 
 

@@ -17,7 +17,7 @@ from foundation_lab.learning.plans import build_plans
 from foundation_lab.learning.policies import infer_policies
 from foundation_lab.recording.traces.call_table import placed_calls
 from foundation_lab.recording.traces.requests import traces_of
-from foundation_lab.reporting import charts
+from tests.analytics.traces.reading import drawn
 from tests.learning.traced import CLIENT, World, entry
 
 COUNT = 200
@@ -143,7 +143,7 @@ def test_waterfalls_show_what_a_request_with_a_lost_span_waited_for(shop):
     assert spent == pytest.approx(truth, abs=3 * TICK)
     assert (len(whole.calls), len(orphan.calls)) == (6, 1)
 
-    bars = charts.waterfall(shop.recording, trace).data[0]
+    spans = drawn(shop.recording, trace).spans
     starts = sorted(1e3 * (each["start"] - whole.request["start"]) for each in whole.calls)
-    assert sorted(bars.base) == pytest.approx(starts)
-    assert max(np.add(bars.base, bars.x)) == pytest.approx(1e3 * whole.request["duration"])
+    assert sorted(span.start for span in spans) == pytest.approx(starts)
+    assert max(span.end for span in spans) == pytest.approx(1e3 * whole.request["duration"])

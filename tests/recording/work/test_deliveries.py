@@ -132,7 +132,7 @@ def test_a_wait_in_one_buffer_is_not_charged_to_another_consumer():
 def test_a_journey_shows_the_time_in_a_buffer_as_waiting():
     run = burst()
     origin = run.work("journeys")["origin"][-1]
-    legs = [(leg.start, leg.end) for leg in message_legs(run, origin)[0]]
+    legs = [(leg.start, leg.end) for leg in message_legs(run, [origin])[0][origin]]
     assert legs[-2:] == [(1, 9), (9, 13)]
 
 

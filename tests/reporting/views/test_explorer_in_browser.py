@@ -7,18 +7,22 @@ import pytest
 
 import foundation_lab as fl
 from foundation_lab import formats, lab
+from foundation_lab.analytics.traces.waterfall import waterfall
+from foundation_lab.documents.blocks import Figure
+from foundation_lab.documents.page import render
 from foundation_lab.reporting import views, write_report
+from foundation_lab.reporting.views.examples import windows_of
+from foundation_lab.units.formatting import duration_text
+from tests.analytics.traces.reading import drawn
 from tests.reporting.chromium import CHROMIUM, FLAGS, FLAWS, NEEDS_CHROMIUM
 from tests.reporting.pages import ATTACK
 from tests.reporting.views.reading import opacities, parsed, pasted
-from tests.reporting.views.recordings import burst, shop
+from tests.reporting.views.recordings import shop
 from tests.reporting.worlds import imported_incident, incident
 
 pytestmark = NEEDS_CHROMIUM
 
-CLICK = """(id) => document.querySelector(".fl-page").dispatchEvent(
-  new CustomEvent("fl-request", {detail: {id}}))"""
-IS_IN_SIGHT = "(e) => Math.floor(e.getBoundingClientRect().top / innerHeight) === 0"
+P99 = "#overview .panel[aria-label*='p99']"
 
 
 @pytest.fixture(scope="module")
@@ -72,11 +76,13 @@ def page(browser):
 
 def listed_ids(page):
     """Open each listed request, and return the ids in their lines of Python."""
-    rows = page.locator(".requests details")
+    rows = page.locator(".requests > details")
     rows.evaluate_all("(all) => all.forEach((each) => { each.open = true; })")
-    return [
-        re.search('request="(.*?)"', row.locator(".code").input_value())[1] for row in rows.all()
-    ]
+    return [re.search("request='(.*?)'", row.locator("code").inner_text())[1] for row in rows.all()]
+
+
+def selection(page):
+    return page.locator(".filter code").inner_text()
 
 
 def drag(panel, start, end):
@@ -85,78 +91,93 @@ def drag(panel, start, end):
     panel.drag_to(panel, source_position=source, target_position=target)
 
 
-def test_report_opens_the_slowest_request_of_any_window_of_any_stream(page, payments, report):
+def test_report_opens_the_slowest_request_of_any_window(page, payments, report):
     page.goto(report.as_uri())
-    successes = payments.requests.filter(outcome="ok").sort("duration")
+    successes = payments.requests.filter(outcome="ok", client="buyers").sort("duration")
     windows = lab.overview(payments).series["start"].unique().sort()
     window = windows.search_sorted(successes["start"], "right").alias("window")
-    slowest = successes.with_columns(window).unique(["client", "window"], keep="last")
+    slowest = successes.with_columns(window).unique("window", keep="last").sort("start")
+    panel = page.locator(P99).first
+    panel.press("Home")
     for name in slowest["correlation_id"]:
-        page.evaluate(CLICK, name)
-        assert page.evaluate("document.querySelector('.requested .call') !== null"), name
-    pinned = page.locator(".requested")
-    assert 0 <= pinned.bounding_box()["y"] < page.viewport_size["height"]
-    figure = pasted(pinned.locator(".code").input_value())
-    assert pinned.locator("summary b").inner_text() in figure.layout.title.text
-    names = pinned.locator(".call > :first-child").all_text_contents()
-    assert names == list(figure.layout.yaxis.ticktext)
+        page.keyboard.press("Enter")
+        assert name[:8] in page.locator(".sheet .about").inner_text()
+        page.keyboard.press("ArrowRight")
+    page.keyboard.press("Enter")
+    spans = drawn(payments, name).spans
+    assert page.locator(".sheet .call > p > b").all_inner_texts() == [each.name for each in spans]
+    figures = [text for span in spans for text in span.figures]
+    assert page.locator(".sheet .call > span").all_inner_texts() == figures
     assert report.stat().st_size < 450_000
 
 
-@pytest.mark.parametrize("width", [1200, 390])
-def test_click_on_a_latency_spike_opens_its_waterfall(page, payments, report, width):
-    page.set_viewport_size({"width": width, "height": 800})
-    page.goto(report.as_uri())
-    panel = page.locator("#overview .panel:below(:text('p99 and p50'))").first
-    panel.click(position={"x": 0.47 * panel.bounding_box()["width"], "y": 10})
-    slowest = payments.requests.sort("duration")["correlation_id"][-1]
-    assert slowest in page.locator(".requested").inner_text()
-    page.wait_for_function(IS_IN_SIGHT, arg=page.locator(".requested .call").first.element_handle())
+@pytest.mark.parametrize("is_phone", [False, True])
+def test_latency_spike_opens_its_waterfall_in_place(browser, payments, report, is_phone):
+    size = {"width": 390 if is_phone else 1200, "height": 800}
+    with browser.new_page(viewport=size, has_touch=is_phone) as page:
+        page.goto(report.as_uri())
+        panel = page.locator(P99).first
+        panel.scroll_into_view_if_needed()
+        top, spike = page.evaluate("scrollY"), {"x": 0.47 * panel.bounding_box()["width"], "y": 5}
+        if is_phone:
+            panel.tap(position=spike)
+            assert page.locator(".sheet").count() == 0
+            page.locator("output button").first.tap()
+        else:
+            panel.click(position=spike)
+        slowest = payments.requests.sort("duration")["correlation_id"][-1]
+        assert slowest[:8] in page.locator(".sheet").inner_text()
+        box = page.locator(".sheet").bounding_box()
+        assert 0 <= box["y"] < box["y"] + box["height"] <= 801
+        assert page.locator(".sheet").evaluate("(e) => e.scrollWidth <= e.clientWidth")
+        page.evaluate("history.back()")
+        page.locator(".sheet").wait_for(state="detached")
+        assert (page.url, page.evaluate("scrollY")) == (report.as_uri(), top)
 
 
-@pytest.mark.parametrize(
-    ("seconds", "stream", "widths"),
-    [(1, "web", [100, 0]), (1, "jobs", [25, 75]), (0, "jobs", [0, 100])],
-)
-def test_waterfall_spans_the_latency_that_was_clicked(
-    page, reports_on_jobs, seconds, stream, widths
-):
+@pytest.mark.parametrize(("seconds", "took"), [(1, {"1 s", "4 s"}), (0, {"0 s", "3 s"})])
+def test_waterfall_spans_the_work_that_was_clicked(page, reports_on_jobs, seconds, took):
     page.goto(reports_on_jobs[seconds].as_uri())
-    panels = page.locator("#overview .cell:has-text('p99 and p50') .panel")
-    panel = panels.nth(["web", "jobs"].index(stream))
-    panel.press("Home")
-    for _ in range(60):
-        if page.locator("output small").count():  # this window has a request
-            break
-        panel.press("ArrowRight")
-    panel.press("Enter")
-    bars = page.locator(".requested .call i")
-    first, *_, last = bars.evaluate_all("(all) => all.map((e) => parseFloat(e.style.width))")
-    assert [first, last] == widths
+    verdicts = set()
+    for panel in page.locator(P99).all():
+        panel.press("Home")
+        for _ in range(60):
+            if page.locator("output small").count():  # this window has a request
+                page.keyboard.press("Enter")
+                for offer in page.locator("output button").all():
+                    offer.press("Enter")
+                    verdicts.add(page.locator(".sheet .outcome").inner_text())
+            panel.press("ArrowRight")
+    assert {re.search(r"took (\d s)", each)[1] for each in verdicts} == took
 
 
-def test_request_that_a_report_lacks_has_code_that_draws_it(page, payments, report):
-    page.goto(report.as_uri())
-    fastest = payments.requests.sort("duration").filter(outcome="ok")["correlation_id"][0]
-    page.evaluate(CLICK, fastest)
-    assert page.locator(".requested .call").count() == 0
-    drawn = pasted(page.locator(".requested .code").input_value())
-    assert drawn.to_json() == lab.plot(payments, request=fastest).to_json()
-
-
-@pytest.mark.parametrize(("start", "route"), [(42, None), (28, "browse")])
-def test_period_lists_the_slowest_request_that_started_in_it(page, payments, report, start, route):
+@pytest.mark.parametrize(("start", "route"), [(24, None), (28, "browse")])
+def test_period_lists_its_slowest_requests_or_says_where_it_skips(
+    page, payments, report, start, route
+):
     page.goto(report.as_uri() + "#explore")
     first, last, only = page.locator("#explore select").all()
     first.select_option(label=f"{start} s")
-    last.select_option(label="52 s")
-    rows = payments.with_attributes().filter(pl.col("start").is_between(start, 52, "left"))
+    last.select_option(label="36 s")
+    rows = payments.with_attributes().filter(pl.col("start").is_between(start, 36, "left"))
     if route:
         only.select_option(label=f"route: {route}")
         rows = rows.filter(route=route)
-    listed = listed_ids(page)
-    assert (len(listed), listed[0]) == (8, rows.sort("duration")["correlation_id"][-1])
-    assert set(listed) <= set(rows["correlation_id"])
+    listed = page.locator(".requests .line > b").all_inner_texts()
+    slowest = [duration_text(each) for each in rows["duration"].sort(descending=True)[:8]]
+    remark = re.search(r"after the (\d) slowest", page.locator(".count").inner_text())
+    count = int(remark[1]) if route else 8
+    assert (listed[:count], listed == slowest) == (slowest[:count], not route)
+    assert page.locator("#explore code").count() == 0  # its reader has no Python
+
+
+def test_waterfall_in_an_authors_section_is_laid_out_by_the_page(page, payments):
+    page.set_viewport_size({"width": 390, "height": 800})
+    chart = waterfall(payments).retitled("Mine")
+    page.set_content(render("Trace", [Figure(lambda: chart)], "test"))
+    assert page.locator(".call .wait").count() == 3
+    assert "Mine" in page.locator(".fl").inner_text()
+    assert page.evaluate("document.documentElement.scrollWidth") == 390
 
 
 def test_code_runs_for_awkward_ids_of_an_unnamed_frame(page):
@@ -165,8 +186,8 @@ def test_code_runs_for_awkward_ids_of_an_unnamed_frame(page):
         {"correlation_id": [name, "b"], "time": [9.0, 5.0], "duration": [2.0, 1.0]}
     )
     page.set_content(views.explore(calls).page())
-    assert "2 s" in pasted(page.locator(".code").input_value()).layout.title.text
-    assert len(pasted(page.locator(".filter").input_value())) == 2
+    assert "2 s" in pasted(page.locator(".requests code").first.inner_text()).layout.title.text
+    assert len(pasted(selection(page))) == 2
 
 
 def test_explorer_fits_a_phone(page):
@@ -182,13 +203,13 @@ def test_dragging_selects_the_requests_that_the_filter_returns(page):
     page.mouse.down()
     page.mouse.move(box["x"] + box["width"] * 11 / 90, box["y"] + 20)
     page.mouse.up()
-    code = page.locator(".filter").input_value()
+    code = selection(page)
     requests = pasted(code)
     assert "(10, 30," in code
-    assert page.locator(".count").inner_text().startswith(f"of {len(requests)}, of which 0 failed;")
+    assert page.locator(".count").inner_text().startswith(f"of {len(requests)}, of which 0 failed")
     first = page.locator("details:visible").first
-    first.locator("summary").press("Enter")
-    assert requests.sort("duration")["correlation_id"][-1] in first.locator(".code").input_value()
+    first.evaluate("(e) => { e.open = true; }")
+    assert requests.sort("duration")["correlation_id"][-1] in first.locator("code").inner_text()
     page.get_by_label("failed only").check()
     assert page.locator("details:visible").count() == 0
 
@@ -197,13 +218,13 @@ def test_click_on_an_incident_selects_its_period(page):
     recording = imported_incident()
     found = lab.investigate(recording)
     page.set_content(views.explore(recording).output())
-    whole = page.locator(".filter").input_value()
-    page.locator(".timeline button").first.press("Enter")
-    bounds = re.search(r"between\(([\d.]+), ([\d.]+)", page.locator(".filter").input_value())
+    whole = selection(page)
+    page.locator(".incidents button").first.press("Enter")
+    bounds = re.search(r"between\(([\d.]+), ([\d.]+)", selection(page))
     assert tuple(map(float, bounds.groups())) == pytest.approx((found.start, found.end), abs=2)
-    assert page.locator(".timeline .chosen").count() == 1
+    assert page.locator(".incidents .chosen").count() == 1
     page.locator("tr.chosen").click()
-    assert page.locator(".filter").input_value() == whole
+    assert selection(page) == whole
 
 
 def test_filter_shows_the_requests_that_its_line_of_python_returns(page):
@@ -213,7 +234,7 @@ def test_filter_shows_the_requests_that_its_line_of_python_returns(page):
     whole = panels.evaluate_all("(all) => all.map((e) => e.innerHTML)")
     for index in (2, 3, 5):
         page.locator(".only").select_option(index=index)
-        rows = pasted(page.locator(".filter").input_value())
+        rows = pasted(selection(page))
         failed = (rows["outcome"] != "ok").sum()
         counts = page.locator(".count").inner_text().partition(";")[0]
         assert counts == f"of {len(rows)}, of which {failed} failed"
@@ -223,10 +244,10 @@ def test_filter_shows_the_requests_that_its_line_of_python_returns(page):
 
     page.locator(".only").select_option(index=2)  # checkouts, which are the slowest
     heat = parsed(panels.first.evaluate("(e) => e.outerHTML"))[0]
-    drawn = opacities(heat, "busy") > 0
+    cells = opacities(heat, "busy") > 0
     everything = opacities(parsed(views.explore(recording).body).find(".//svg"), "busy") > 0
-    assert (drawn[:6] == everything[:6]).all()
-    assert (drawn[:6].any(), drawn[6:].any(), everything[6:].any()) == (True, False, True)
+    assert (cells[:6] == everything[:6]).all()
+    assert (cells[:6].any(), cells[6:].any(), everything[6:].any()) == (True, False, True)
     page.locator(".only").select_option(index=0)
     assert panels.evaluate_all("(all) => all.map((e) => e.innerHTML)") == whole
 
@@ -244,19 +265,15 @@ def long_trace():
 def test_waterfall_shows_the_main_calls_at_their_times_and_its_rows_fold(page):
     page.set_content(views.explore(long_trace()).page())
     rows = page.locator(".call:visible")
-    assert page.locator(".fall .axis span").all_inner_texts() == ["0", "1 s", "2 s", "3 s"]
-    assert page.locator(".call.failed").inner_text().split("\n") == [
-        ATTACK[:63] + "…",
-        "1 ms, error",
-    ]
+    assert page.locator(".head .track span").all_inner_texts()[::2] == ["0", "1 s", "2 s", "3 s"]
+    assert page.locator(".call:has(.cross) > p").inner_text() == f"{ATTACK[:63]}… error"
     last = rows.filter(has_text="s29")
-    assert last.locator("i").get_attribute("style") == "left: 96.7%; width: 2.9%;"
-    assert last.locator("b").count() == 1
+    assert last.locator(".either").get_attribute("style") == "left: 96.7%; width: 2.9%;"
 
-    page.get_by_role("button", name="and 21 other calls").click()
+    page.get_by_role("button", name="and 21 more rows").click()
     assert (rows.count(), page.locator(".others").is_visible()) == (61, False)
     page.get_by_role("button", name="s7", exact=True).press("Enter")
-    assert (rows.count(), page.locator(".others").inner_text()) == (60, "and 1 other call")
+    assert (rows.count(), page.locator(".others").inner_text()) == (60, "and 1 more row")
     for count, is_open in ((1, "false"), (31, "true")):
         page.get_by_role("button", name="web").click()
         assert (rows.count(), rows.first.locator("button").get_attribute("aria-expanded")) == (
@@ -265,23 +282,25 @@ def test_waterfall_shows_the_main_calls_at_their_times_and_its_rows_fold(page):
         )
 
 
-def test_explorer_says_when_it_lists_only_a_sample(page):
+def test_failed_only_draws_the_failures_instead_of_the_successes(page):
     page.set_content(views.explore(incident()).page())
     page.get_by_label("failed only").check()
-    assert "sample" in page.locator(".count").inner_text()
-    page.set_content(views.explore(burst()).page())
-    assert "sample" not in page.locator(".count").inner_text()
+    heat = parsed(page.locator(".select svg").first.evaluate("(e) => e.outerHTML"))[0]
+    starts = incident().requests.filter(pl.col("outcome") != "ok")["start"]
+    assert set(opacities(heat, "bad").nonzero()[1]) == set(windows_of(incident()).of(starts))
+    assert not opacities(heat, "busy").any()
 
 
 def test_outputs_of_a_notebook_do_not_share_their_selection(page):
     page.set_content(2 * views.explore(incident()).output())
     drag(page.locator(".select").first, 11 / 90, 29 / 90)
-    lines = [each.input_value() for each in page.locator(".filter").all()]
+    lines = page.locator(".filter code").all_inner_texts()
     assert ["is_between" in line for line in lines] == [True, False]
 
 
 def test_request_lists_the_events_that_led_to_its_end_with_faults_in_bold(page, report):
     page.goto(report.as_uri() + "#explore")
     events = page.locator(".requests li")
+    page.locator(".causes summary").click()
     assert events.first.inner_text() == "0 s: buyers request.started"
     assert events.locator("b").all_inner_texts() == ["payments fault.struck"]

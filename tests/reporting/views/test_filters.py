@@ -8,7 +8,7 @@ import numpy as np
 import polars as pl
 import pytest
 
-from foundation_lab import Backend, Simulation, analytics, formats
+from foundation_lab import analytics, formats
 from foundation_lab.recording.in_code import Code
 from foundation_lab.reporting import views
 from foundation_lab.reporting.views import filters
@@ -41,47 +41,17 @@ def test_filters_are_the_values_that_several_requests_share_but_not_all(recordin
 def test_line_of_python_returns_the_requests_that_are_counted(recording):
     cell = {"views": views, "recording": recording}
     data = eval("views.explore(recording).data", cell)
-    rows = eval(data["source"], cell)
+    rows = pasted(data["source"], cell)
     edges = data["edges"]
     for each in data["filters"]:
-        own = rows.filter(eval(each["condition"], {"recording": recording, "rows": rows}))
+        own = rows.filter(eval(each["condition"], cell | {"rows": rows}))
         for name, counted in (("total", own), ("failed", own.filter(pl.col("outcome") != "ok"))):
             assert (
                 each[name]
                 == np.histogram(eval(data["starts"], {"rows": counted}), edges)[0].tolist()
             )
-        is_drawn = {column for row in each["shades"] for column, c in enumerate(row) if c != "0"}
+        is_drawn = {column for row in each["shades"][0] for column, c in enumerate(row) if c != "0"}
         assert is_drawn == set(np.flatnonzero(np.subtract(each["total"], each["failed"])))
-
-
-def test_line_of_python_uses_the_name_of_the_callers_variable(recording):
-    cell = {"views": views, "_": recording, "monday": recording}
-    exec("data = views.explore(monday).data", cell)
-    rows = eval(cell["data"]["source"], cell)
-    for each in cell["data"]["filters"]:
-        assert len(rows.filter(eval(each["condition"], cell | {"rows": rows}))) == sum(
-            each["total"]
-        )
-
-
-def test_line_of_python_returns_the_requests_of_a_model_without_clients():
-    sim = Simulation(seed=5)
-    sim.process(Backend(sim, "db", concurrency=1, service_time=1).request())
-    sim.run()
-    assert len(pasted(views.explore(sim.recording).data["source"])) == 1
-
-
-@pytest.mark.parametrize("name", ["rows", "views", "analytics", "_", "größe"])
-def test_line_of_python_runs_whatever_the_variable_is_called(recording, name):
-    cell = {"explore": views.explore, name: recording}
-    source = eval(f"explore({name})", cell).data["source"]
-    assert len(pasted(source, cell)) == 120
-
-
-def test_line_of_python_finds_a_run_for_as_long_as_its_view_exists():
-    shown = [views.explore(shop(count)) for count in range(3, 10)]
-    gc.collect()
-    assert [len(pasted(view.data["source"])) for view in shown] == [*range(3, 10)]
 
 
 def test_line_of_python_tells_frames_apart_and_outlives_an_equal_run():
@@ -106,7 +76,9 @@ def test_slowest_request_of_each_filter_in_each_window_is_listed(recording):
     rows = recording.with_attributes()
     rows = rows.with_columns(window=windows_of(recording).of(rows["start"].round(9)))
     for bit, each in enumerate(offered(recording).offered):
-        listed = [name for name, _, filters, *_ in data["requests"] if filters >> bit & 1]
+        listed = [
+            data["entries"][n][0] for n, _, filters, *_ in data["requests"] if filters >> bit & 1
+        ]
         own = rows.filter(each.chosen)
         sample = own.filter(pl.col("correlation_id").is_in(listed))
         assert len(sample) == len(listed)

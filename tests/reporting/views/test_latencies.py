@@ -6,7 +6,6 @@ import numpy as np
 import polars as pl
 import pytest
 
-from foundation_lab.recording.in_code import Code
 from foundation_lab.reporting import views
 from foundation_lab.reporting.views import latencies
 from foundation_lab.reporting.views.examples import windows_of
@@ -31,7 +30,7 @@ def explored():
     def draw(*groups, recording=None):
         recording = recording or blank_recording(60)
         counts = latencies._Counts(requests(*groups), windows_of(recording), None)
-        data = latencies._data(recording, counts, Filters(), Code("run"))
+        data = latencies._data(recording, counts, Filters())
         return SimpleNamespace(body=latencies._chart(counts, recording, []), data=data)
 
     return draw
@@ -47,7 +46,7 @@ def requests(*groups):
 
 def test_heat_map_has_slow_successes_at_the_top_beside_their_labels(explored):
     view = explored(
-        (5, 3.5, 0.01, "ok"), (5, 50.5, 1, "ok"), (5, 9, 0.1, "ok"), (9, 20, 9, "error")
+        (5, 3.5, 0.01, "ok"), (5, 50.5, 1, "ok"), (5, 9, 0.1, "ok"), (9, 20, 0.5, "error")
     )
     page = parsed(view.body)
     grid = opacities(of_class(page, "panel")[0].find("svg"), "busy")
@@ -130,9 +129,8 @@ def test_there_are_at_most_60_windows():
     assert [windows_of(blank_recording(each)).count for each in (60, 62)] == [60, 31]
 
 
-@pytest.mark.parametrize(("asked", "listed"), [(1, 1), (2, 2), (100, 3)])
-def test_explore_lists_as_many_requests_as_asked(asked, listed):
-    assert len(parsed(views.explore(burst(), asked).body).findall(".//details")) == listed
+def test_explore_fills_its_list_however_few_requests_are_asked_for():
+    assert len(of_class(parsed(views.explore(burst(), 1).body), "line")) == 3
 
 
 @pytest.mark.parametrize(

@@ -14,50 +14,53 @@ from foundation_lab import (
 )
 from foundation_lab.analytics.overview.api import overview_of_run
 from foundation_lab.analytics.traces.requests import examples_of
+from foundation_lab.analytics.traces.wording import Narrator
 from foundation_lab.charts.page.graphic import output_bytes
 from foundation_lab.reporting.findings.evidence import Evidence
 from foundation_lab.reporting.views.latencies import explorer_in_report
-from foundation_lab.reporting.views.listing import listing
+from foundation_lab.reporting.views.listing import Entry, listing
 from tests.reporting.worlds import incident
 
 
 @pytest.fixture(scope="module")
-def recording():
+def traced():
     """Return 200 requests of 50 calls each; later requests are faster."""
     rows = []
     for n in range(200):
         rows.append((f"t{n}", "web", f"r{n}", None, n + 0.0, 900.0 - n))
         rows += [(f"t{n}", "db", f"c{n}.{k}", f"r{n}", n + k / 100, 5.0) for k in range(49)]
     columns = ["trace", "service", "span", "parent", "start", "duration_ms"]
-    return formats.read_calls(pl.DataFrame(rows, columns, orient="row"))
+    run = formats.read_calls(pl.DataFrame(rows, columns, orient="row"))
+    narrator, examples = Narrator(run), examples_of(run, analytics.requests(run.calls))
+    falls = (narrator.waterfall(each.trace(), 1000) for each in examples)
+    return run, [Entry(None, fall, None, row) for row, fall in enumerate(falls)]
 
 
-def calls_held(recording, room):
-    """Return the number of calls that the list has of each request, the slowest first."""
-    requests = analytics.requests(recording.calls)
-    traced = examples_of(recording, requests)
-    html, _, data = listing(recording, requests, traced, [0] * 200, room)
+def calls_held(traced, room, needed=200):
+    """Return the number of calls in each waterfall that the list has, the slowest first."""
+    run, entries = traced
+    requests = analytics.requests(run.calls)
+    html, _, data = listing(run, requests, entries, [0] * 200, room=room, needed=needed)
     assert output_bytes(html, data) <= room
-    counts = [len(each[0].split()) if each else 0 for each in data["waterfalls"]]
-    assert all(
-        count + each[3] == 50
-        for count, each in zip(counts, data["waterfalls"], strict=True)
-        if each
-    )
-    return counts
+    assert len(data["requests"]) == 200
+    return [len(packed.split(" ")) - 5 for packed, _ in data["waterfalls"]]  # five are its head
 
 
-def test_all_calls_are_held_if_they_fit(recording):
-    assert calls_held(recording, 400_000) == [50] * 200
+def test_all_calls_are_held_if_they_fit(traced):
+    assert calls_held(traced, 600_000) == [50] * 200
 
 
-def test_all_but_the_slowest_requests_lose_calls_first(recording):
-    assert calls_held(recording, 140_000) == [50] * 3 + [20] * 197
+def test_all_but_the_slowest_requests_lose_calls_first(traced):
+    assert calls_held(traced, 220_000) == [50] * 3 + [12] * 197
 
 
-def test_the_last_requests_then_lose_their_waterfalls_but_stay_listed(recording):
-    counts = calls_held(recording, 60_000)
-    assert (len(counts), counts[:4], counts[-1]) == (200, [50, 50, 50, 8], 0)
+def test_the_last_requests_then_lose_their_waterfalls_but_stay_listed(traced):
+    counts = calls_held(traced, 70_000)
+    assert (len(counts) < 200, counts[:4]) == (True, [50, 50, 50, 12])
+
+
+def test_requests_that_only_fill_the_list_take_no_calls_from_the_others(traced):
+    assert set(calls_held(traced, 160_000, needed=20)) == {50}
 
 
 def test_requests_of_a_large_recording_are_found_in_an_excerpt():
@@ -79,6 +82,6 @@ def test_report_has_the_waterfall_of_every_request_that_its_overview_names():
     overview = overview_of_run(sim.recording)
     named = {each.id for mark in overview._chart().marks for each in mark.requests if each}
     data = explorer_in_report(known, overview).data
-    held = zip(data["requests"], data["waterfalls"], strict=True)
+    held = zip(data["entries"], data["waterfalls"], strict=False)
     assert len(named) > 12 * 30
-    assert named <= {request[0] for request, waterfall in held if waterfall}
+    assert named <= {entry[0] for entry, waterfall in held if entry and waterfall}

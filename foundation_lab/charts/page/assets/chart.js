@@ -1,40 +1,7 @@
-// The tooltips and the zoom of a chart. `tooltips.py` explains tracks and stops.
-const WIDTH = 10000; // the positions in the data are shares of a panel, times this
+// How a chart follows the pointer and the keys: with a tooltip, a waterfall or a zoom.
 const NARROWEST = 0.02; // the least share of an axis that a zoom shows
 const DRAG = 8; // the pixels from which a press is a drag, and not a click or tap
-const GAP = 12; // the pixels between a point and its tooltip
-
-function stopsOf(track, lists) {
-  const ys = lists[track.y];
-  return lists[track.left].map((left, n) => {
-    const y = ys[n % ys.length], [id, code] = track.requests[n] ?? [];
-    const lines = track.lines.map(([name, texts]) => [name, lists[texts][n]]).filter(([, text]) => text);
-    return {
-      left: left / WIDTH,
-      right: lists[track.right][n] / WIDTH,
-      y: y === null ? null : y / WIDTH,
-      heading: lists[track.headings][n],
-      lines: lines.map(([name, text]) => (name ? `${name}: ${text}` : text)),
-      absent: `${track.lines.length === 1 && track.lines[0][0] ? `${track.lines[0][0]}: ` : ""}no value`,
-      request: id && { id, code: lists[code].join(id) },
-    };
-  });
-}
-
-// Puts a tooltip beside a point of the screen: to its right or left, or else below or above it.
-function placeBeside(tip, x, y, plot) {
-  tip.style = "left:0;top:0";
-  const { width, height } = tip.getBoundingClientRect(), room = plot.getBoundingClientRect();
-  const first = Math.max(room.left, 0), last = Math.min(room.right, document.documentElement.clientWidth);
-  const bottom = Math.min(innerHeight, Math.max(room.bottom, room.top + height));
-  let left = x + GAP + width <= last ? x + GAP : x - GAP - width, top = y - height / 2;
-  if (left < first) {
-    left = first + clamp(x - width / 2 - first, last - first - width);
-    top = y - 2 * GAP - height >= Math.max(room.top, 0) ? y - 2 * GAP - height : y + 2 * GAP;
-    top = Math.min(top, innerHeight - height);
-  } else top = Math.max(Math.min(top, bottom - height), room.top);
-  tip.style = `left:${left - room.left}px;top:${Math.max(top, 0) - room.top}px`;
-}
+const ZOOMS = { "+": 0.5, "=": 0.5, "-": 2 }; // the factor by which a key changes the visible part
 
 // Returns the labels for a part of an axis, from the coarsest set of ticks that has enough there.
 function ticksFor(sets, from, span, pixels) {
@@ -52,13 +19,14 @@ function chart(view, data) {
   const axes = all(plot, ".axis"), wholeAxes = axes.map((axis) => [...axis.children]);
   const tip = element("output"), cursor = element("i", { className: "cursor" });
   const brush = element("i", { className: "brush" });
-  let from = 0, span = 1, isPinned = false;
+  let from = 0, span = 1, isPinned = false, sheet;
   const visibleAt = (share) => (share - from) / span;
 
   function hide() {
     isPinned = false;
     tip.remove();
     cursor.remove();
+    sheet?.remove();
   }
 
   function follow(...part) {
@@ -81,17 +49,15 @@ function chart(view, data) {
   }
   if (out) out.onclick = () => zoom(0.5, 1);
 
+  // A click or Enter `pins` the tooltip and opens the nearest waterfall. A tap only offers it.
   function show(panel, stop, pointer, pins) {
+    hide();
     const slack = stop.left < stop.right ? -1 : WIDTH / 200; // an alert is a moment, and so is a point
     const periods = data.periods.filter(([start, end]) => (start === end
       ? WIDTH * stop.left - Math.max(slack, 0) <= start && start <= WIDTH * stop.right + slack
       : start < WIDTH * stop.right && WIDTH * stop.left < end));
     const lines = [...(stop.lines.length ? stop.lines : [stop.absent]), ...new Set(periods.map((each) => each[2]))];
     tip.replaceChildren(element("b", {}, stop.heading), element("span", {}, lines.join("\n")));
-    isPinned = Boolean(pins && stop.request);
-    tip.className = isPinned ? "pinned" : "";
-    if (isPinned) tip.append(element("code", {}, stop.request.code));
-    else if (stop.request) tip.append(element("small", {}, "click or press Enter for its trace"));
 
     const [left, right] = [stop.left, stop.right].map((share) => clamp(visibleAt(share), 1));
     cursor.className = stop.y === null ? "cursor" : "cursor level";
@@ -100,12 +66,27 @@ function chart(view, data) {
     plot.append(tip);
     const box = panel.getBoundingClientRect();
     const x = pointer?.clientX ?? box.left + (box.width * (left + right)) / 2;
-    placeBeside(tip, x, pointer?.clientY ?? box.bottom - box.height * (stop.y ?? 0.5), plot);
-    if (isPinned) pageOf(view).dispatchEvent(new CustomEvent("fl-request", { detail: stop.request }));
+    const y = pointer?.clientY ?? box.bottom - box.height * (stop.y ?? 0.5);
+    const offers = offersAt(stop, pointer ? (box.bottom - y) / box.height : 1, view);
+    function close() {
+      hide();
+      panel.focus({ preventScroll: true });
+    }
+    function open(offer) {
+      sheet?.remove();
+      sheet = openSheet(view, offers, offer, y, close);
+    }
+    isPinned = Boolean(pins && offers.length);
+    tip.className = isPinned ? "pinned" : "";
+    tip.onkeydown = ({ key }) => { if (key === "Escape") close(); };
+    if (isPinned) tip.append(offerList(offers, isInPage(view) && open));
+    else if (offers.length) tip.append(element("small", {}, "click or press Enter for its trace"));
+    placeBeside(tip, x, y, plot);
+    if (isPinned && isInPage(view) && pointer?.pointerType !== "touch") open(offers[0]);
   }
 
   all(plot, ".panel").forEach((panel, number) => {
-    let tracks, row = 0, column = 0, pressedAt;
+    let tracks, row = 0, column = 0, pressedAt, hover;
     const allTracks = () => (tracks ??= data.tracks[number].map((track) => stopsOf(track, data.lists)));
     const isVisible = (stop) => visibleAt(stop.right) >= -1e-6 && visibleAt(stop.left) <= 1 + 1e-6;
     const current = () => allTracks()[row]?.[column];
@@ -122,7 +103,7 @@ function chart(view, data) {
     const beside = (stop, share) => Math.max(stop.left - share, share - stop.right, 0);
 
     function point(event, pins) {
-      const box = panel.getBoundingClientRect(), share = from + span * shareAt(event);
+      const box = panel.getBoundingClientRect(), share = from + span * shareAt(event, panel);
       // In rows, the row counts before the place in it. A dot wins over lines only if it is near.
       const weight = panel.closest(".named") ? 1000 : 1;
       const stop = select((each) => Math.hypot(
@@ -138,6 +119,7 @@ function chart(view, data) {
     };
     panel.onpointermove = (event) => {
       const at = shareAt(event), width = Math.abs(at - pressedAt);
+      hover = event;
       if (data.zoom && panel.hasPointerCapture(event.pointerId) && width * panel.clientWidth > DRAG) {
         hide();
         brush.style = `left:${100 * Math.min(pressedAt, at)}%;width:${100 * width}%`;
@@ -151,7 +133,10 @@ function chart(view, data) {
       else point(event, true);
     };
     panel.onlostpointercapture = () => brush.remove();
-    panel.onpointerleave = (event) => { if (!isPinned && event.pointerType !== "touch") hide(); };
+    panel.onpointerleave = (event) => {
+      hover = undefined;
+      if (!isPinned && event.pointerType !== "touch") hide();
+    };
     panel.onblur = () => { if (!isPinned && cursor.parentNode === panel && !panel.matches(":hover")) hide(); };
 
     panel.onkeydown = (event) => {
@@ -160,9 +145,13 @@ function chart(view, data) {
       const rows = { ArrowUp: -1, ArrowDown: 1 }[key];
       if (event.ctrlKey || event.metaKey || event.altKey) return;
       if (key === "Escape") return hide();
-      if (!steps && !rows && !["+", "-", "Enter"].includes(key)) return;
+      if (key === "Tab" && !event.shiftKey && isPinned && cursor.parentNode === panel) {
+        event.preventDefault();
+        return (sheet?.isConnected ? sheet : tip).querySelector("button").focus();
+      }
+      if (!steps && !rows && !ZOOMS[key] && key !== "Enter") return;
       event.preventDefault();
-      if (key === "+" || key === "-") zoom(middle, span * (key === "+" ? 0.5 : 2));
+      if (ZOOMS[key]) zoom(middle, span * ZOOMS[key]);
       const moves = cursor.parentNode === panel || Math.abs(steps) > 1; // the first key shows where it is
       const toRow = row + (moves && rows ? rows : 0), toColumn = column + (moves && steps ? steps : 0);
       const wrongWay = (inRow) => (moves && rows && (inRow - row) * rows <= 0 ? WIDTH : 0);
@@ -173,9 +162,22 @@ function chart(view, data) {
       if (stop.y !== null) cursor.scrollIntoView({ block: "nearest" }); // a panel of rows can be long
       show(panel, stop, undefined, key === "Enter");
     };
+
+    // A panel under the pointer zooms without the focus, unless the reader is typing elsewhere.
+    document.addEventListener("keydown", (event) => {
+      const [target] = event.composedPath(), factor = ZOOMS[event.key];
+      const isTyping = target.isContentEditable || target.matches?.("input, textarea, select");
+      if (!factor || !hover || isTyping || event.defaultPrevented) return;
+      if (event.ctrlKey || event.metaKey || event.altKey) return;
+      const at = shareAt(hover, panel), width = Math.max(span * factor, NARROWEST);
+      zoom(from + span * at + width * (0.5 - at), width); // the time under the pointer stays there
+      point(hover);
+    });
   });
 
-  document.addEventListener("pointerdown", (event) => { if (!event.composedPath().includes(tip)) hide(); });
+  document.addEventListener("pointerdown", (event) => {
+    if (!event.composedPath().some((each) => each === tip || each === sheet)) hide();
+  });
 }
 
 forViews((view, data) => data.tracks, chart);

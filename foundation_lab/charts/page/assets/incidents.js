@@ -1,4 +1,4 @@
-function timeline(view) { // a click shows a period with as much time on each side
+function incidents(view) { // a click shows a period with as much time on each side
   const page = pageOf(view), marks = all(view, "[data-period]");
   page.addEventListener("fl-zoom", ({ detail }) => {
     for (const mark of marks) mark.classList.toggle("chosen", mark.dataset.period === detail.chosen);
@@ -14,4 +14,4 @@ function timeline(view) { // a click shows a period with as much time on each si
   }
 }
 
-forViews((view) => view.querySelector(".timeline"), timeline);
+forViews((view) => view.querySelector(".incidents"), incidents);

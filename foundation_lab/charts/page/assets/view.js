@@ -1,10 +1,14 @@
 // What all views share. The scripts of the views on a page follow it, in the same scope.
 const all = (root, selector) => [...root.querySelectorAll(selector)];
 const pageOf = (view) => view.closest(".fl-page") ?? view;
+const isInPage = (view) => pageOf(view) !== view;
 const clamp = (value, last) => Math.min(Math.max(value, 0), last);
 
-function shareAt(event) {
-  const { left, width } = event.currentTarget.getBoundingClientRect();
+// For the line of Python that draws a request, a function that draws it here; see `waterfall.js`.
+const waterfalls = new Map();
+
+function shareAt(event, area = event.currentTarget) {
+  const { left, width } = area.getBoundingClientRect();
   return clamp((event.clientX - left) / width, 1);
 }
 const windowAt = (event, count) => Math.min(Math.floor(count * shareAt(event)), count - 1);
@@ -30,6 +34,19 @@ function element(tag, properties, ...children) { // children that are strings st
   const made = Object.assign(document.createElement(tag), properties);
   made.append(...children);
   return made;
+}
+
+// Returns a line of Python with a button that copies it. Where a page may not use the clipboard,
+// as on a server without TLS, the older command copies the selection.
+function codeLine(text) {
+  const code = element("code", {}, text), button = element("button", { ariaLive: "polite" }, "Copy");
+  button.onclick = async () => {
+    getSelection().selectAllChildren(code);
+    const isCopied = await navigator.clipboard?.writeText(code.textContent).then(() => true, () => false);
+    button.textContent = isCopied || document.execCommand("copy") ? "Copied" : "Selected";
+  };
+  button.onblur = () => { button.textContent = "Copy"; };
+  return element("div", { className: "code control" }, code, button);
 }
 
 // The time axes of a page share one zoom, and each output of a notebook has its own.

@@ -1,0 +1,209 @@
+"""A trace in words: what it belongs to, its verdict, and the texts of its rows."""
+
+from __future__ import annotations
+
+import math
+import re
+from collections import defaultdict
+from typing import TYPE_CHECKING, Final
+
+from foundation_lab.analytics.run_names import names_in
+from foundation_lab.analytics.traces.legs import IN_FLIGHT, REQUEST, WAITING
+from foundation_lab.analytics.traces.rows import rows_of
+from foundation_lab.charts.drawing.incidents import with_downtime
+from foundation_lab.charts.drawing.texts import LONGEST_LONE_NAME, shortened
+from foundation_lab.charts.shapes.waterfall import MODEL_TIME, Phase, Span, Waterfall
+from foundation_lab.measures.items import ROUNDING
+from foundation_lab.prose import code, of_stream, plain, statement_of
+from foundation_lab.recording.excerpt import whole_run
+from foundation_lab.recording.fault_names import name_faults
+from foundation_lab.recording.overview import name_of
+from foundation_lab.recording.sessions.table import TOO_LATE
+from foundation_lab.recording.time_units import has_unknown_unit
+from foundation_lab.units.formatting import (
+    count_text,
+    duration_text,
+    number_text,
+    unit_of,
+)
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Sequence
+
+    from foundation_lab.analytics.traces.legs import Leg, Trace
+    from foundation_lab.analytics.traces.rows import Period, Row
+    from foundation_lab.recording.events import Events
+
+_COLUMNS: Final = {Phase.WAITING: "Waiting", Phase.WORKING: "Working", Phase.EITHER: "Own time"}
+
+_RANDOM_ID: Final = re.compile(r"(?!0000)([0-9a-f]{8})[0-9a-f-]{8,}")
+"""Matches an id whose start is enough to tell it from the others."""
+
+_LONGEST_TEXT: Final = 44
+_MOST_DOUBTS: Final = 2
+
+
+class Narrator:
+    """Words the traces of one run. With `is_large`, its resources are not measured for colours."""
+
+    def __init__(self, recording: Events, *, is_large: bool = False) -> None:
+        run = whole_run(recording)
+        self._recording, self._horizon = recording, run.horizon[1]
+        self._names = names_in(run, with_resources=not is_large)
+        self._faults = with_downtime(run)["kind", "service", "start", "end"].rows()
+        self._in_model_time = has_unknown_unit(recording)
+        self._text = number_text if self._in_model_time else duration_text
+
+    def waterfall(self, trace: Trace, most: int, *, is_slowest: bool = False) -> Waterfall:
+        """Return a trace with at most so many rows."""
+        rows, whole = rows_of(trace, self._horizon), trace.whole
+        begin, end = whole.start, self._horizon if math.isinf(whole.end) else whole.end
+        if trace.is_journey:
+            begin, end = min(begin, rows[0].start), max(end, *(row.end for row in rows))
+        symbol, unit = (MODEL_TIME, 1.0) if self._in_model_time else unit_of(end - begin)
+        phases = {phase for row in rows for phase, *_ in row.parts}
+        if Phase.EITHER not in phases:
+            phases = {Phase.WAITING, Phase.WORKING}
+        columns = [phase for phase in _COLUMNS if phase in phases]
+        return Waterfall(
+            context=self._context(trace, begin, end),
+            verdict=self._verdict(trace, rows, is_slowest=is_slowest),
+            columns=["Total", *(_COLUMNS[phase] for phase in columns)],
+            spans=[self._span(row, (begin, end), unit, columns) for row in rows if row.rank < most],
+            total=len(rows),
+            length=(end - begin) / unit,
+            unit=symbol,
+            notes=[*self._notes(trace, rows, end)],
+        )
+
+    def _context(self, trace: Trace, begin: float, end: float) -> str:
+        facts = self._recording.facts
+        parts = [code(name_of(facts)), f"seed {facts.seed}" * facts.is_simulated]
+        if trace.id is not None:
+            found = _RANDOM_ID.fullmatch(trace.id)
+            parts.append(f"{trace.noun} {found[1] if found else _short(trace.id)}")
+        parts.append(f"started at {self._moment(begin)}")
+        faults = [each for each in self._faults if each[2] <= end and begin < each[3]]
+        if active := [each[:2] for each in faults if each[2] <= begin]:
+            parts[-1] += f", during {plain(name_faults(active))}"
+        if later := [each[:2] for each in faults if each[:2] not in active]:
+            parts.append(f"ran into {plain(name_faults(later))}")
+        return " · ".join(filter(None, parts))
+
+    def _moment(self, time: float) -> str:
+        clock = self._recording.clock
+        if self._in_model_time:
+            return number_text(time)
+        return f"{clock.text(time)} {clock.zone}".rstrip()
+
+    def _verdict(self, trace: Trace, rows: Sequence[Row], *, is_slowest: bool) -> str:
+        whole, first = trace.whole, rows[0].leg
+        subject = of_stream(shortened(whole.name), trace.noun)
+        if whole.state == IN_FLIGHT:
+            so_far = self._text(self._horizon - whole.start)
+            return f"This {subject} was still in flight after {so_far}{self._waiting(rows, whole)}."
+        subject = f"{'The slowest' if is_slowest else 'This'} {subject}"
+        if not whole.is_timed:
+            return f"{subject} failed: {_cause(trace, rows)}."
+        took = self._text(whole.end - whole.start)
+        own = self._text(first.end - first.start)
+        is_reply = trace.noun == REQUEST and first.state == "ok" and first.name == whole.name
+        is_answered = is_reply and own != took and first.end > first.start
+        if is_answered:
+            subject += f" answered in {own}, but"
+        if whole.has_failed:
+            return f"{subject} failed after {took}: {_cause(trace, rows)}."
+        is_longer = is_answered or (trace.is_journey and whole.end > first.end + ROUNDING)
+        return f"{subject} took {took}{' end to end' * is_longer}{self._waiting(rows, whole)}."
+
+    def _waiting(self, rows: Sequence[Row], whole: Leg) -> str:
+        """Return the waits on the critical path, so that parallel ones do not add up."""
+        waits: dict[str, float] = defaultdict(float)
+        for row in rows:
+            waits[row.leg.name] += row.seconds(Phase.WAITING, row.critical)
+        name, total = max(waits, key=waits.__getitem__), sum(waits.values())
+        if total <= ROUNDING:
+            return ""
+        if waits[name] > (min(whole.end, self._horizon) - whole.start) / 2 and name != whole.name:
+            return f", {self._text(waits[name])} of it waiting for {code(shortened(name))}"
+        is_bound = any(row.seconds(Phase.EITHER, row.critical) for row in rows)
+        return f", {'at least ' * is_bound}{self._text(total)} of it waiting"
+
+    def _span(self, row: Row, axis: Period, unit: float, columns: Sequence[Phase]) -> Span:
+        leg, (begin, end) = row.leg, axis
+        total = self._text(row.end - row.start if leg.is_timed else None)
+        seconds = [row.seconds(phase) for phase in columns]
+        parts = [*((Phase.BELOW, *each) for each in row.in_calls), *row.parts]
+        # A call that lost a race is no harm.
+        is_harm = leg.has_failed and (leg.state != "cancelled" or not row.depth)
+        return Span(
+            name=" → ".join(self._label(each) for each in (leg.sender, leg.name) if each),
+            detail=" · ".join(filter(None, _details(row, is_harm=is_harm))),
+            failure=_short(leg.error or leg.state) if is_harm else "",
+            colour=self._names.colour(leg.name),
+            depth=row.depth,
+            start=(row.start - begin) / unit,
+            end=(row.end - begin) / unit,
+            parts=[(phase, (a - begin) / unit, (b - begin) / unit) for phase, a, b in parts],
+            figures=[
+                "≥ " * math.isinf(leg.end) + total,
+                *(self._text(each) if each else "" for each in seconds),
+            ],
+            is_aside=not row.is_awaited and row.start < min(row.end, end - ROUNDING),
+            rank=row.rank,
+        )
+
+    def _label(self, name: str) -> str:
+        """Return a whole name if it fits, since the labels of two families may be the same."""
+        label = self._names.label(name)
+        has_relatives = label.startswith("…")
+        return shortened(label if has_relatives and len(name) > LONGEST_LONE_NAME else name)
+
+    def _notes(self, trace: Trace, rows: Sequence[Row], end: float) -> Iterator[str]:
+        doubtful = [row.leg for row in rows if row.seconds(Phase.EITHER)]
+        doubts = dict.fromkeys(statement_of(leg.doubt) for leg in doubtful if leg.doubt)
+        yield from [*doubts][:_MOST_DOUBTS]
+        if any(leg.state == IN_FLIGHT for leg in doubtful):
+            yield "unfinished calls are not recorded, so they count as their caller's own time"
+        is_real = not self._recording.facts.is_simulated
+        if is_real and trace.is_journey and any(leg.state == WAITING for leg in trace.legs):
+            yield "waits and retry delays are inferred from gaps between spans"
+        if not trace.is_journey and any(leg.end > end + ROUNDING for leg in trace.legs):
+            yield "some of its work went on after it ended"
+
+
+def _details(row: Row, *, is_harm: bool) -> Iterator[str]:
+    leg = row.leg
+    yield _short(leg.detail or WAITING * (leg.state == WAITING))
+    if row.messages:
+        lost = sum(each.has_failed and each.error != TOO_LATE for each in row.messages)
+        yield count_text(len(row.messages), "message") + f", {lost:,} lost" * bool(lost)
+    yield from (f"attempt {each.attempt}" for each in [*row.via, leg] if each.attempt)
+    wrappers = [each.name for each in row.via if not each.attempt and each.name != leg.name]
+    if wrappers:
+        yield f"via {', '.join(map(_short, dict.fromkeys(wrappers)))}"
+    if leg.state == IN_FLIGHT or (leg.has_failed and not is_harm):
+        yield leg.state
+
+
+def _cause(trace: Trace, rows: Sequence[Row]) -> str:
+    """Return the error that led to a failure, and where it arose."""
+    error, service = trace.cause
+    if error is None:
+        error = trace.whole.error or trace.whole.state
+        same = [
+            row for row in rows if row.leg.has_failed and error in {row.leg.error, row.leg.state}
+        ]
+        last = max(same, key=lambda row: (round(row.end, 9), row.depth), default=None)
+        service = None if last is None else last.leg.name
+    if service is None or service == trace.whole.name:
+        return code(shortened(error))
+    return f"{code(shortened(error))} at {code(shortened(service))}"
+
+
+def _short(text: str) -> str:
+    """Shorten a text in its middle, since paths and methods differ at their ends."""
+    line = shortened(text, len(text) + _LONGEST_TEXT)
+    if len(line) <= _LONGEST_TEXT:
+        return line
+    return f"{line[: _LONGEST_TEXT // 3]}…{line[_LONGEST_TEXT // 3 - _LONGEST_TEXT + 1 :]}"
