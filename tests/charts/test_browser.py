@@ -7,10 +7,14 @@ import pytest
 
 from foundation_lab.charts import palette
 from foundation_lab.charts.drawing.canvas import Canvas
-from foundation_lab.charts.drawing.chart import Axis, RunTime
+from foundation_lab.charts.drawing.chart import Axis, Caption, Lane, RunTime
 from foundation_lab.charts.drawing.marks import Heat, Line, Request
+from foundation_lab.charts.drawing.timeline import Timeline
+from foundation_lab.charts.names import Names, short_labels
 from foundation_lab.charts.page.graphic import graphic_of
+from foundation_lab.charts.shapes.curves import Curve, Limit, Panel
 from foundation_lab.charts.shapes.dots import Column, Dots, dots
+from foundation_lab.charts.shapes.timeline import Strip, Text, timeline
 from foundation_lab.documents.blocks import Figure, Section
 from foundation_lab.documents.page import render
 from foundation_lab.units.clock import Clock
@@ -44,6 +48,27 @@ def strips():
     return canvas.finish()
 
 
+def crowded():
+    """Return a timeline in which lines end together, faults overlap, and all names are long."""
+    time, starts = Timeline(CLOCK, (0, 100)), np.arange(0, 100, 10)
+    time.names = Names(palette.colours_of(NAMES), short_labels(NAMES), streams=frozenset(NAMES))
+    curves = [
+        Curve(name, starts, 1.234 * (starts == 10 * n) + 0.01, kind="steps", ends=starts + 10)
+        for n, name in enumerate(NAMES[:9])
+    ]
+    captions = [Caption(time.names.label(NAMES[0]), "capacity 1,000 → 40", palette.BLUE)]
+    rows = [
+        Panel("p99 latency", SECONDS, curves, limits=[Limit(0.011, "p95 ≤ 11 ms")], height=200),
+        Text("Resources", is_section=True),
+        *[Strip(Panel("half-open", SECONDS, curves[:1], height=26), captions)] * 20,
+    ]
+    lanes = [
+        Lane(f"`{name}` outage", f"{n * 19}–{n * 19 + 4} s", ((n * 19, n * 19 + 4),), ("after",))
+        for n, name in enumerate(NAMES[:6])
+    ]
+    return timeline("Crowded", time, rows, lanes=lanes)
+
+
 def estimates():
     points = [Dots("", range(4), [0.1, 0.2, 0.3, 0.4])]
     return dots(
@@ -62,6 +87,7 @@ def phone():
 @pytest.fixture(scope="module")
 def document(tmp_path_factory):
     charts = {"line": latency(), "half": latency(50), "strips": strips(), "dots": estimates()}
+    charts["timeline"] = crowded()
     sections = [
         Section(name, [Figure(lambda chart=chart: chart)], anchor=name)
         for name, chart in charts.items()
@@ -114,6 +140,36 @@ def test_nothing_is_cut_off_or_overprinted(page, width, media):
     page.set_viewport_size({"width": WIDTH, "height": 800})
     page.emulate_media(media="screen")
     assert (flaws, can_zoom) == ([], media == "screen")
+
+
+TEXTS_THAT_MEET = """() => {
+  const css = "#timeline :is(.captions span, .marked span, .axis span, .scale span, .above b, text)";
+  const all = [...document.querySelectorAll(css)].map((e) => [e, e.getBoundingClientRect()]);
+  const meets = (a, b) => Math.min(a.right, b.right) - Math.max(a.left, b.left) > 1
+    && Math.min(a.bottom, b.bottom) - Math.max(a.top, b.top) > 2;
+  return all.flatMap(([e, a], n) => all.slice(0, n).filter(([, b]) => meets(a, b))
+    .map(([other]) => [e.textContent, other.textContent]));
+}"""
+
+
+@pytest.mark.parametrize("width", [WIDTH, 680, 910, 1280])
+def test_the_texts_of_a_timeline_never_meet_and_its_rows_line_up(page, width):
+    page.set_viewport_size({"width": width, "height": 800})
+    meeting = page.evaluate(TEXTS_THAT_MEET)
+    sides = page.locator("#timeline :is(.panel, .axis, .bands)").evaluate_all(
+        "(all) => all.map((e) => e.getBoundingClientRect()).map((b) => `${b.left} ${b.right}`)"
+    )
+    page.set_viewport_size({"width": WIDTH, "height": 800})
+    assert (meeting, len(set(sides))) == ([], 1)
+
+
+def test_the_ruler_stays_in_view_and_its_marks_follow_the_zoom(page):
+    last = page.locator("#timeline .panel").last
+    last.press("+")
+    assert 0 <= page.locator("#timeline .ruler .axis").bounding_box()["y"] < 400
+    band, bar = (page.locator(f"#timeline {each} i").nth(2) for each in (".bands", ".marked"))
+    assert band.bounding_box()["width"] == pytest.approx(0.08 * last.bounding_box()["width"], abs=1)
+    assert band.bounding_box()["x"] == pytest.approx(bar.bounding_box()["x"], abs=1)
 
 
 def test_each_wrapped_panel_shows_the_ends_of_long_names(page):

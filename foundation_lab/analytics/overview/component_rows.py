@@ -90,6 +90,8 @@ class _Component:
             return []
         first, *others = shown = self._varying if has_all else self._varying[:1]
         colour = palette.RED if first.is_harm else self._colour
+        if self._lines.runs.every[2:]:  # whose colours its lines have
+            colour = ""
         captions = [Caption(self._name, self._about(), colour), Caption("", self._summary(shown))]
         if first != next(iter(self._tops)):  # the summary has no number for its scale
             captions.append(self._peak(first))

@@ -109,6 +109,9 @@ def _alike(lines: Lines, pairs: Pairs, plot: Plot) -> Panel:
     if len(pairs) < len(runs.by_name(STREAM)):
         names = first_few((lines.names.label(track.name) for _, track in pairs), 2)
         panel = replace(panel, heading=f"{names} {_title(runs, plot)}")
+    if runs.every[2:] and len(pairs) == 1:  # its colour may be that of a run
+        line, *flags = panel.curves
+        panel = replace(panel, curves=[replace(line, colour=palette.BLACK), *flags])
     remark = "the same in all runs" if runs.every[2:] else "the same in both runs"
     return replace(panel, remark=remark, height=min(panel.height, _OVERLAY_HEIGHT))
 

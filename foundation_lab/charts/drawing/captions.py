@@ -6,15 +6,16 @@ import math
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from foundation_lab.charts.drawing.heading import TITLE_LEFT
 from foundation_lab.charts.drawing.marks import Label, Position, Share
+from foundation_lab.charts.drawing.scales import Scale
 from foundation_lab.charts.drawing.texts import text_width, wrapped_to
-from foundation_lab.charts.palette import BLACK, SOFT
+from foundation_lab.charts.palette import SOFT
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence
 
     from foundation_lab.charts.drawing.chart import Caption, Chart, Panel
-    from foundation_lab.charts.drawing.scales import Scale
 
 # Sizes in pixels
 COLUMN: Final = 248
@@ -27,6 +28,7 @@ _ROOM: Final = 256
 """The room for a line by `text_width`, which is about a fifth more than usual fonts need."""
 _ABOVE_CHART: Final = 16
 """The room for the label of the highest point."""
+_SIZES: Final = {"chart": 14, "text": 14, "section": 16}
 _EDGE: Final = 0.02
 """The share of an axis that a picture adds at each end, since plotly cuts a line on the edge."""
 
@@ -75,8 +77,8 @@ def with_captions_drawn(chart: Chart, scales: Sequence[Scale]) -> Chart:
     labels, panels = [], []
     for number, (panel, y) in enumerate(zip(chart.panels, scales, strict=True)):
         height = whole * (panel.upward[1] - panel.upward[0])
-        own = [*_heading(panel, chart.margins.left), *_captions(panel, y, height)]
-        labels += [replace(label, panel=number) for label in own]
+        labels += [replace(label, panel=number) for label in _captions(panel, y, height)]
+        labels += _heading(panel, chart.margins.left)
         panels.append(panel if panel.form == "plain" else _as_in_picture(panel))
     for number, panel in enumerate(panels[1:]):  # a picture's ruler cannot stay in view
         if panel.form == "section" and not panels[number].is_text:
@@ -89,22 +91,24 @@ def with_captions_drawn(chart: Chart, scales: Sequence[Scale]) -> Chart:
 
 
 def _as_in_picture(panel: Panel) -> Panel:
-    y, top = panel.y, panel.y.range[1]
-    if y.scale == "linear" and isinstance(top, float):
-        y = replace(y, range=(-_EDGE * top, (1 + _EDGE) * top))
+    y = panel.y
+    if not panel.is_text:
+        ends = Scale(y).number_at
+        y = replace(y, range=(ends(-_EDGE), ends(1 + _EDGE)))
     return replace(panel, y=y, heading="")
 
 
-def _heading(panel: Panel, margin: int) -> Iterator[Label]:
-    if panel.is_strip:
-        yield Label(
-            panel.heading, Position(Share(0), Share(0), -8), SOFT, side="right", edge="bottom"
-        )
-    elif panel.form != "plain":
-        at = Position(Share(0), Share(1), 6 - margin, 0 if panel.is_text else _ABOVE_CHART)
-        size = 16 if panel.form == "section" else 13
-        text = f"{panel.heading} {panel.remark}".rstrip()
-        yield Label(text, at, BLACK, size=size, side="left", edge="bottom", bold=panel.heading)
+def _heading(panel: Panel, margin: int) -> list[Label]:
+    """Return a timeline's heading, placed in the whole chart: plotly omits panels without marks."""
+    if panel.form == "plain":
+        return []
+    bottom, top = map(Share, panel.upward)
+    label = Label(panel.heading, Position(Share(0), bottom, -6), SOFT, side="right", edge="bottom")
+    if not panel.is_strip:
+        at = Position(Share(0), top, TITLE_LEFT - margin, 0 if panel.is_text else _ABOVE_CHART)
+        text, size = f"{panel.heading} {panel.remark}".rstrip(), _SIZES[panel.form]
+        label = Label(text, at, size=size, side="left", edge="bottom", bold=panel.heading)
+    return [replace(label, panel=None)]
 
 
 def _captions(panel: Panel, y: Scale, height: float) -> Iterator[Label]:

@@ -144,7 +144,7 @@ class Panel:
         across: Its left and right edge, as shares of the area of all panels.
         upward: Likewise, its lower and upper edge.
         follows: The panel whose horizontal range this panel shares.
-        is_overlay: Whether it lies over the panel that it follows, and adds only a vertical axis.
+        is_overlay: Whether it lies over the panel that it follows, as that of the alerts does.
     """
 
     x: Axis

@@ -36,6 +36,7 @@ _MOST_ALERTS: Final = 6
 LANE_HEIGHT: Final = 24
 _NARROWEST: Final = 560
 """The time axis of a picture on a printed page, or in a narrow cell."""
+_NAME_HEIGHT: Final = 22
 _BETWEEN_NAMES: Final = 8
 _MARKER_SIZE: Final = 11
 _MARKER_ROWS: Final = 3
@@ -105,7 +106,7 @@ def with_ruler_drawn(chart: Chart) -> Chart:
         panels.append(
             Panel(panels[0].x, shares, upward=panels[0].upward, follows=0, is_overlay=True)
         )
-    room = LANE_HEIGHT * rows
+    room = rows and LANE_HEIGHT * (rows - 1) + lowest + _NAME_HEIGHT
     return replace(
         chart,
         panels=panels,

@@ -129,7 +129,8 @@ def layout_of(chart: Chart, title: str) -> Layout:
     style = f"{_sizes(rows)};--lanes:{height}px"
     is_tall = is_timeline or (x.axis.time and len(rows) > _MOST_WITHOUT_RULER)
     if cells and is_tall and columns == 1 and zoom:
-        ruler += _ticks(cells[-1], columns)
+        # This ruler stays in view, and so does the way out of a zoom.
+        ruler, control = ruler + _ticks(cells[-1], columns) + control, ""
         height += _AXIS
     texts = [title, "    ".join(f"MM{key.text}" for key in keys), notes]
     height += sum(_lines(text, PICTURE_WIDTH) * _NAME for text in texts) + 3 * LINE
@@ -139,8 +140,8 @@ def layout_of(chart: Chart, title: str) -> Layout:
         style += f";--fit:{_PRINTED_HEIGHT / height:.2f}"
 
     drawn = "".join(_row(row, rows) for row in rows)
-    if ruler:  # which stays in view, and so must the way out of a zoom
-        drawn, control = f'<div class="ruler"><div>{ruler}{control}</div></div>{drawn}', ""
+    if ruler:
+        drawn = f'<div class="ruler"><div>{ruler}</div></div>{drawn}'
     drawn = f'<div class="stack">{surroundings.bands(chart, x) if cells else ""}{drawn}</div>'
     if chart.least_width:
         drawn = f'<div class="sideways" style="--needed:{chart.least_width}px">{drawn}</div>'
@@ -269,16 +270,20 @@ def _room_above(cell: _Cell) -> int:
 
 
 def _heading(panel: Panel) -> str:
-    """Return the heading with the title of the vertical axis, whose unit is in its ticks."""
+    return ", ".join(_words_above(panel))
+
+
+def _words_above(panel: Panel) -> list[str]:
+    """Return the heading, and the title of the vertical axis unless its ticks have the unit."""
     title = panel.y.title.replace("\n", " ")
     if panel.y.suffix:
         title = title.removesuffix(f" ({panel.y.unit})")
-    return ", ".join(filter(None, [panel.heading, title]))
+    return [words for words in (panel.heading, title, panel.remark) if words]
 
 
 def _title(panel: Panel) -> str:
-    remark = panel.remark and f" <span>{safe(panel.remark)}</span>"
-    return f"<b>{_in_lines(_heading(panel))}</b>{remark}"
+    first, *rest = map(_in_lines, _words_above(panel) or [""])
+    return f"<b>{first}</b>" + "".join(f" <span>{words}</span>" for words in rest)
 
 
 def _y_axis(cell: _Cell) -> str:
@@ -409,9 +414,7 @@ def _overhangs(plot: Plot) -> Iterator[float]:
 def _height(row: Sequence[_Cell], columns: int) -> int:
     def of(cell: _Cell) -> int:
         panel = cell.panel
-        lines = (
-            0 if panel.is_strip else _lines(_heading(panel) + panel.remark, PICTURE_WIDTH / columns)
-        )
+        lines = 0 if panel.is_strip else _lines(_heading(panel), PICTURE_WIDTH / columns)
         lines += 3 * bool(cell.margins["top"])
         height = cell.height + _NAME * lines + _room_above(cell) + _AROUND[panel.form]
         if not _has_x_axis(panel, columns):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from foundation_lab.charts.drawing.captions import LINE, height_of, spots_of
@@ -18,6 +19,8 @@ if TYPE_CHECKING:
 
 _AXES: Final = {"narrow": 280, "usual": 560, "wide": 840}
 """The least pixels of the time axis in each of the layouts of ``chart.css``."""
+
+_AFTER_CLAUSE: Final = re.compile(r"(?<=[·,]) ")
 
 
 class Period(NamedTuple):
@@ -99,7 +102,8 @@ def _caption(caption: Caption, style: str = "") -> str:
 
 
 def _note(text: str) -> str:
-    return f"<small>{safe(text)}</small>"
+    """Return each of its clauses apart, so that a line breaks between them, if it can."""
+    return " ".join(f"<small>{safe(clause)}</small>" for clause in _AFTER_CLAUSE.split(text))
 
 
 def _lane(lane: Lane, x: Scale) -> str:

@@ -49,6 +49,9 @@ _DASHES: Final[tuple[Dash, ...]] = ("dash", "dashdot", "dot")
 _NEAR: Final = 0.005
 """The fraction of a panel's height that is about the width of a line."""
 
+_SHOWING: Final = 2.5
+"""The pixels by which a line is wider than one that lies on it."""
+
 _MOSTLY: Final = 0.75
 """A line is hidden by another if this fraction of its points is that near to it."""
 
@@ -145,6 +148,21 @@ class Pen:
                 yield from self._over_time(curve, line, scale)
             else:
                 yield self._over_parameter(curve, line, scale, panel)
+
+    def unhidden(self, panel: Panel) -> Panel:
+        """Widen each line that a later one would hide, so that it shows on both sides."""
+        solid = [
+            curve
+            for curve in panel.curves
+            if curve.kind == "steps" and not (curve.is_minor or curve.name in self._dashes)
+        ]
+        widths = {
+            curve: 2 + _SHOWING * sum(_covers(later, curve) for later in solid[place + 1 :])
+            for place, curve in enumerate(solid)
+            if not curve.colour
+        }
+        curves = (replace(one, width=widths.get(one, one.width)) for one in panel.curves)
+        return replace(panel, curves=list(curves))
 
     def _colour(self, curve: Curve) -> str | None:
         return curve.colour or self.colours.get(_group(curve))
@@ -291,7 +309,8 @@ def _covers(curve: Curve, other: Curve) -> bool:
     y, other_y = (
         np.where(np.isinf(each), np.nan, each) for each in map(floats, (curve.y, other.y))
     )
-    if not np.nan_to_num(y).any() or not len(other_y):  # a line at 0 is no reason for dashes
+    is_off_axis = np.nan_to_num(y) != 0  # most lines meet at 0, which is no reason to mark them
+    if not is_off_axis.any() or not len(other_y):
         return False
-    distances = np.abs(np.interp(floats(curve.x), floats(other.x), other_y) - y)
+    distances = np.abs(np.interp(floats(curve.x), floats(other.x), other_y) - y)[is_off_axis]
     return bool((distances <= _NEAR * np.nanmax(np.abs(y))).mean() >= _MOSTLY)

@@ -30,7 +30,7 @@ from foundation_lab.charts.shapes.line_ends import (
 )
 from foundation_lab.charts.shapes.lines import spans_of
 from foundation_lab.charts.shapes.scale import Scale, finite, floats
-from foundation_lab.units.formatting import first_few, nice_width
+from foundation_lab.units.formatting import SECOND, first_few, nice_width
 from foundation_lab.units.values import SECONDS, SHARE, Formatter
 
 if TYPE_CHECKING:
@@ -43,7 +43,7 @@ if TYPE_CHECKING:
 
 # Sizes in pixels
 _ABOVE: Final[dict[Form, int]] = {
-    "chart": 50, "strip": 14, "substrip": 5, "text": 34, "section": 58,
+    "chart": 50, "strip": 20, "substrip": 5, "text": 34, "section": 58,
 }  # fmt: skip
 """The room above each kind of row in a picture."""
 _BETWEEN_TICKS: Final = 25
@@ -54,6 +54,7 @@ _NARROWEST: Final = 290
 
 _TINT: Final = 0.12
 """The opacity of the area below a line that has a chart to itself."""
+_MOST_GAPS: Final = 3
 
 _FARTHEST_LIMIT: Final = 3
 """A limit above this multiple of the highest value would flatten the line, so it is not drawn."""
@@ -118,16 +119,19 @@ def timeline(
     panels = [row.panel if isinstance(row, Strip) else row for row in rows]
     pen = Pen([one for one in panels if isinstance(one, Panel)], time.at, remarks, names=time.names)
     drawn = [_Drawer(time, pen).row(row) for row in rows]
-    margins = Margins(left=64, right=24, top=56, bottom=90)
+    margins = Margins(left=72, right=24, top=72, bottom=90)
     height = sum(_ABOVE[row.panel.form] + row.height for row in drawn)
 
     # The lowest panel with a plot has the labels of the axis, and all others zoom with it.
     leader = max((n for n, row in enumerate(drawn) if not row.panel.is_text), default=0)
-    unlabelled = replace(time.axis, title="", is_labelled=False, grid=None)
+    labelled = replace(time.axis, grid=None)
+    if time.clock.start is None and not time.in_model_time:
+        labelled = replace(labelled, title="", unit=(time.clock.unit or SECOND).symbol)
+    unlabelled = replace(labelled, title="", is_labelled=False)
     stacked, top = [], height
     for number, (panel, own, *_) in enumerate(drawn):
         top -= _ABOVE[panel.form]
-        x = replace(time.axis, grid=None) if number == leader else unlabelled
+        x = labelled if number == leader else unlabelled
         x = replace(x, is_visible=not panel.is_text)
         follows = None if number == leader else leader
         upward = (top - own) / height, top / height
@@ -216,7 +220,9 @@ class _Drawer:
         drawn = chart.Panel(
             _HIDDEN, y, panel.heading, remark=remark, form="chart", captions=captions
         )
-        return _Drawn(drawn, height, self._marks(_tinted(panel), scale, y), guides)
+        return _Drawn(
+            drawn, height, self._marks(self._pen.unhidden(_tinted(panel)), scale, y), guides
+        )
 
     def _strip(self, strip: Strip) -> _Drawn:
         panel = strip.panel
@@ -228,7 +234,8 @@ class _Drawer:
         if panel.unit == SHARE:  # it shows where 100 % is
             corners = Position(Share(0), Share(0)), Position(Share(1), Share(1))
             guides.append(Box(*corners, translucent(GREY, 0.09)))
-        captions = [*strip.captions, *(Caption("", limit.text) for limit in panel.limits)]
+        captions = [caption for caption in strip.captions if caption.text]
+        captions = [*captions, *(Caption("", limit.text) for limit in panel.limits)]
         if strip.is_minor:
             captions = [caption._replace(at=top / 2) for caption in captions]
         form: Form = "substrip" if strip.is_minor else "strip"
@@ -237,10 +244,10 @@ class _Drawer:
         return _Drawn(drawn, height, self._marks(panel, scale, y), guides)
 
     def _marks(self, panel: Panel, scale: Scale, y: Axis) -> list[Mark]:
-        """Return the marks, with the minor lines behind the others and flags on the upper edge."""
+        """Return the marks, with minor lines and those at 0 behind the rest, and flags on top."""
         top = AxisScale(y).number_at(1) / scale.factor
         curves = []
-        for curve in sorted(panel.curves, key=lambda curve: not curve.is_minor):
+        for curve in sorted(panel.curves, key=lambda curve: not (curve.is_minor or is_zero(curve))):
             if curve.kind == "flags":
                 curves.append(replace(curve, y=np.full(len(curve.x), top)))
             elif curve.is_minor:
@@ -294,6 +301,8 @@ def _tinted(panel: Panel) -> Panel:
     lines = [one for one in lines_in(panel) if not (one.is_filled or one.is_minor or is_zero(one))]
     solid = [curve for curve in lines if curve.dash == "solid"]
     if len(solid) != 1 or panel.is_log or solid[0].interval:
+        return panel
+    if np.diff(np.isnan(floats(solid[0].y))).sum() > 2 * _MOST_GAPS:  # it would look like bands
         return panel
     tinted = replace(solid[0], is_filled=True, opacity=_TINT)
     return replace(panel, curves=[tinted if one is solid[0] else one for one in panel.curves])

@@ -53,7 +53,9 @@ def plots_of(chart: Chart) -> list[Plot]:
     plots = []
     for number, panel in enumerate(chart.panels):
         leader = number
-        for _ in chart.panels:  # an overlay can follow a panel that follows another one
+        for (
+            _
+        ) in chart.panels:  # the overlay of the alerts can follow a panel that follows another one
             follows = chart.panels[leader].follows
             leader = leader if follows is None else follows
         plot = Plot(x_scales[leader], Scale(panel.y), [])

@@ -120,10 +120,7 @@ def _area_of_panels(chart: Chart, plots: list[Plot], width: float) -> Area:
     left, right = float(margins.left), float(margins.right + _LAST_LABEL_ROOM)
     for panel, plot in zip(chart.panels, plots, strict=True):
         labels = max((text_width(tick.text) for tick in plot.y.ticks(_Y_TICKS)), default=0)
-        if panel.is_overlay:
-            right = max(right, labels + 2 * _BESIDE_AXIS)
-        else:
-            left = max(left, labels + _Y_TITLE_X + (_Y_TITLE_ROOM if panel.y.title else 0))
+        left = max(left, labels + _Y_TITLE_X + (_Y_TITLE_ROOM if panel.y.title else 0))
     return Area(
         left, margins.top, width - left - right, chart.height - margins.top - margins.bottom
     )
@@ -138,8 +135,7 @@ def _panels(chart: Chart, plots: list[Plot], whole: Area) -> str:
         guides = [guide for guide in chart.guides if guide.panel == number]
         if not panel.is_overlay:
             axes.append(area.filled(frame.grid(_x_ticks(panel, plot), plot.y.ticks(_Y_TICKS))))
-            axes.append(_x_labels(panel, plot, area))
-        axes.append(_y_labels(panel, plot, area))
+            axes += [_x_labels(panel, plot, area), _y_labels(panel, plot, area)]
         contents.append(area.clipped(frame.content(guides)))
         remarks.append(area.filled(frame.remarks(guides)))
     over_all = Frame(plots[0], whole.width, whole.height)
@@ -171,12 +167,9 @@ def _y_labels(panel: Panel, plot: Plot, area: Area) -> str:
     labels = []
     for tick in plot.y.ticks(_Y_TICKS) if panel.y.is_labelled else []:
         y = area.bottom - tick.share * area.height
-        if panel.is_overlay:
-            labels.append(text(tick.text, area.left + area.width + _BESIDE_AXIS, y, "left"))
-        else:
-            labels.append(text(tick.text, area.left - _BESIDE_AXIS, y, "right"))
+        labels.append(text(tick.text, area.left - _BESIDE_AXIS, y, "right"))
     drawn = f'<g class="y-axis">{"".join(labels)}</g>'
-    if panel.is_overlay or not panel.y.title:
+    if not panel.y.title:
         return drawn
     upright = f"translate({_Y_TITLE_X} {area.top + area.height / 2:.1f})rotate(-90)"
     return f'{drawn}<g transform="{upright}">{text(panel.y.title, 0, 0)}</g>'

@@ -1,8 +1,10 @@
 """The timeline draws the series, limits and faults, and leaves out no stream."""
 
+from copy import copy
 from itertools import pairwise
 from typing import NamedTuple
 
+import msgspec
 import numpy as np
 import polars as pl
 import pytest
@@ -19,6 +21,7 @@ from foundation_lab.analytics.run_names import names_in
 from foundation_lab.charts.drawing.chart import Panel
 from foundation_lab.charts.drawing.marks import Label, Line, Points, Rule
 from foundation_lab.charts.palette import GREY, RED
+from foundation_lab.recording.schema import Defect
 from tests.analytics.overview.models import (
     depot_run,
     kiosk_run,
@@ -228,6 +231,29 @@ def test_a_warm_up_is_marked_and_has_no_lines():
     assert (load.panel.x.range, load.lines["web0"].x[0]) == ((0, 6), 2)
 
 
+def test_a_violation_is_a_red_mark_at_its_time():
+    run = copy(shop_run())
+    defect = Defect("violation", "The rule 'unique' was violated.", time=3.5)
+    run.facts = msgspec.structs.replace(run.facts, defects=(defect,))
+    (lane,) = lab.overview(run)._chart().lanes
+    assert (lane.what, lane.spans, lane.colour) == ("× unique violated", ((3.5, 3.5),), RED)
+
+
+def test_a_line_that_another_would_hide_is_wider():
+    sim = fl.Simulation(1)
+    for name in ("under", "over"):
+        fl.Workload(sim, name, fl.constant_rate(1), lambda: sim.sleep(1 + sim.now / 10))
+    under, over = rows(lab.overview(lab.run(sim, until=9), window=1))["p50 latency"].lines.values()
+    assert under.width > over.width + 2
+
+
+def test_a_peak_that_unfinished_work_may_exceed_is_a_bound():
+    found = lab.overview(of_durations([1, 2, 1, 50, 50, 50], until=8), window=2)
+    tail = rows(found)["p99 latency"]
+    assert tail.captions == [f"web peak at least {np.nanmax(found.series['value_at_least']):g} s"]
+    assert not tail.of(Label)
+
+
 def test_two_runs_overlay_what_differs_with_the_first_as_a_grey_area():
     runs = {"before": shop_run(), "after": shop_run(slow=[1], factor=4)}
     shown = rows(lab.overview(runs))
@@ -281,7 +307,7 @@ def test_work_without_outcomes_has_no_chart_for_its_error_rate():
     assert headings == ["p99 duration", "p50 duration", "Load", "Mean in flight"]
 
 
-def test_windows_with_unfinished_work_are_marked_and_leave_the_peak_open():
+def test_windows_with_unfinished_work_are_marked():
     tail = rows(lab.overview(of_durations([*[5] * 10], until=10.5), window=2))["p99 latency"]
     assert list(tail.of(Points)[0].x) == [7, 9]
     assert not rows(lab.overview(kiosk_run()))["p99 latency"].of(Points)
