@@ -143,7 +143,7 @@ def test_nothing_is_cut_off_or_overprinted(page, width, media):
 
 
 TEXTS_THAT_MEET = """() => {
-  const css = "#timeline :is(.captions span, .marked span, .axis span, .scale span, .above b, text)";
+  const css = "#timeline :is(.captions span, .marked span, .axis *, .scale *, .above b, text)";
   const all = [...document.querySelectorAll(css)].map((e) => [e, e.getBoundingClientRect()]);
   const meets = (a, b) => Math.min(a.right, b.right) - Math.max(a.left, b.left) > 1
     && Math.min(a.bottom, b.bottom) - Math.max(a.top, b.top) > 2;

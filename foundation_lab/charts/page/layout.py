@@ -53,7 +53,7 @@ _BETWEEN_TICKS: Final = 24
 _AXIS: Final = 24
 _LEFT_COLUMN: Final = 56
 _NAME: Final = 20
-_AROUND: Final = {"plain": 24, "chart": 34, "strip": 17, "substrip": 4, "text": 18, "section": 32}
+_AROUND: Final = {"plain": 20, "chart": 34, "strip": 17, "substrip": 4, "text": 18, "section": 32}
 """The room around each form of panel and its heading."""
 _BESIDE_LABELS: Final = 8
 _NARROW_PANEL: Final = 180
@@ -416,7 +416,8 @@ def _height(row: Sequence[_Cell], columns: int) -> int:
         panel = cell.panel
         lines = 0 if panel.is_strip else _lines(_heading(panel), PICTURE_WIDTH / columns)
         lines += 3 * bool(cell.margins["top"])
-        height = cell.height + _NAME * lines + _room_above(cell) + _AROUND[panel.form]
+        around = _AROUND[panel.form] if lines or panel.is_strip else _AROUND[panel.form] // 2
+        height = cell.height + _NAME * lines + _room_above(cell) + around
         if not _has_x_axis(panel, columns):
             return height
         return height + _AXIS + LINE * bool(_x_title(panel))

@@ -28,7 +28,7 @@ def test_a_run_has_the_timeline_and_all_tables_of_its_overview(tmp_path):
     page = page_of(depot_run(), tmp_path / "run.html")
     assert [each["id"] for each in page.select("section")[:2]] == ["answer", "overview"]
     assert has_tables(page, lab.overview(depot_run()))
-    names = [each.text for each in page.select("#overview .panels > b")]
+    names = [each.text for each in page.select("#overview .captions b")]
     assert set(lab.overview(depot_run()).frame["stream"]) < set(names)
     assert has_tables(page_of(depot_run(), tmp_path / "run.md"), lab.overview(depot_run()))
 
@@ -41,7 +41,7 @@ def test_a_report_on_two_runs_has_the_overview_of_both(make, suffix, tmp_path):
     page = page_of(subject, tmp_path / f"both{suffix}")
     assert has_tables(page, lab.overview(runs))
     if suffix == ".html":
-        assert "web" in [each.text for each in page.select_one(".plot").select("b")]
+        assert {"today", "faster"} < {each.text for each in page.select_one(".plot").select("b")}
 
 
 @pytest.mark.parametrize("suffix", [".html", ".md"])
