@@ -285,7 +285,7 @@ def correlations(
 
     Where the data allows, failures are traced to the service in which they originated. Otherwise,
     the stream's error rate and its p50, mean and p99 latency are correlated with each service's
-    self time, queue length, errors and load. The most degraded stream comes first. A correlation
+    own latency, queue length, errors and load. The most degraded stream comes first. A correlation
     alone does not establish a cause.
 
     Args:

@@ -19,9 +19,7 @@ from foundation_lab.documents.blocks import Figure, Paragraph, Role, Section, wi
 from foundation_lab.documents.card import Card
 from foundation_lab.documents.table import Table
 from foundation_lab.measures.open_figures import with_bounds
-from foundation_lab.units.clock import Clock
-from foundation_lab.units.formatting import SECOND
-from foundation_lab.units.values import COUNT, NUMBER, PER_SECOND, Formatter
+from foundation_lab.units.values import COUNT, NUMBER, PER_SECOND
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -45,7 +43,7 @@ def card_of(result: Changes) -> Card:
         headline = "The two sides cannot be compared."
         card = Card(headline, cautions=result.cautions, details=result._on_leaders)
     elif found is None:
-        card = card_of_search(result, _formatter(result))
+        card = card_of_search(result)
     else:
         is_identical = result.replay is not None and not result.replay.differs
         card = Card(
@@ -146,7 +144,7 @@ def metrics_table(result: Changes) -> Table:
     """Return `Changes.frame` with its units."""
     frame = result.frame
     units = _units_of_sides(frame, list(map(_unit, frame["metric"])))
-    return Table.of_frame(frame, units, write=_formatter(result), name="metrics")
+    return Table.of_frame(frame, units, write=result._write, name="metrics")
 
 
 def _frame(rows: list[Any]) -> pl.DataFrame:
@@ -159,8 +157,7 @@ def _findings_table(result: Changes) -> Table:
     frame = result.table.with_columns(pl.col("same_as").list.join(" or "))
     by_row = [one._unit if one._verdict else _unit(one.measure) for one in result.findings]
     units = _OF_FINDINGS | _units_of_sides(frame, by_row)
-    write = _formatter(result)
-    return Table.of_frame(frame, units, write=write, name="changes", is_displayed=False)
+    return Table.of_frame(frame, units, write=result._write, name="changes", is_displayed=False)
 
 
 def _units_of_sides(frame: pl.DataFrame, by_row: list[str]) -> dict[str, list[str]]:
@@ -172,10 +169,3 @@ def _unit(measure: str) -> str:
     if measure == "begun":
         return PER_SECOND
     return wording.unit_of(METRIC_OF_MEASURE.get(measure, measure))
-
-
-def _formatter(result: Changes) -> Formatter:
-    if result._overview is not None:
-        return result._overview.write
-    # With a unit on its clock, a formatter writes a low rate per hour or per day.
-    return Formatter(Clock(unit=SECOND), any(change.in_model_time for change in result.overall))

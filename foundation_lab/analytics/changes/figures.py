@@ -63,13 +63,14 @@ def usual_moves(found: Overview) -> list[Move]:
 
 def of_simulations(found: Overview) -> list[KeyFigure]:
     """Return the significant changes or, if there are none, the main metrics."""
-    figures = [
-        of_change(move, found.write, found.tone_of(move)) for move in _known(main_moves(found))
-    ]
-    return figures or [
-        of_move(move, found.write, is_undecided=move in found.doubts)
-        for move in _known(usual_moves(found))
-    ]
+    significant = {(move.row, move.metric): move for move in reversed(found.significant)}
+    figures = []
+    for move in _known(main_moves(found)) or _known(usual_moves(found)):
+        if change := significant.get((move.row, move.metric)):
+            figures.append(of_change(change, found.write, found.tone_of(change)))
+        else:
+            figures.append(of_move(move, found.write, is_undecided=move in found.doubts))
+    return figures
 
 
 def of_change(move: Move, write: Formatter, tone: Tone | None) -> KeyFigure:
@@ -79,14 +80,17 @@ def of_change(move: Move, write: Formatter, tone: Tone | None) -> KeyFigure:
 
 
 def of_move(move: Move, write: Formatter, *, is_undecided: bool = False) -> KeyFigure:
-    """Return the later value of a metric, with the earlier one as its reference."""
+    """Return the later value of a metric that did not clearly change, and the earlier one."""
     row = move.row
     *before, after = write.before_and_after(*move.values, wording.unit_of(move.metric))
     reference = f"was {before[0]}" if before else "as before"
     if not is_number(move.values[0]):
         reference = "none before"
     mark = "undecided," if is_undecided else ""
-    label = f"{code(row.name)} {wording.name_of_metric(move)}{wording.period_suffix(row, write)}"
+    if before and not (is_undecided or row.thresholds.scope):  # or it may only be too small
+        mark = "not significant,"
+    label = f"{wording.subject_of(row)} {wording.name_of_metric(move)}"
+    label += wording.period_suffix(row, write)
     return KeyFigure(_with_setting(label, row.setting), after, reference, None, mark)
 
 

@@ -48,16 +48,14 @@ def changes(result: Changes) -> Chart:
     result = for_pages(result)
     if result._overview is None or not result.measures:
         return _of_findings(result._of_metrics)
-    chart = _of_simulations(result, result._overview)
-    notes = (result._overview.scope, *chart.notes, *result.cautions)
-    return replace(chart, finding=result.headline, notes=notes)
+    return replace(_of_simulations(result, result._overview), finding=result.headline)
 
 
 def _of_findings(result: Changes) -> Chart:
     changed = (*result.findings, *result.undecided)
     shown = changed or result.overall
     if not shown:
-        return empty_chart(_TITLE, result.sentences[0])
+        return empty_chart(_TITLE, " ".join(result.notes))
     in_model_time, blocks = shown[0].in_model_time, len(shown[0].blocks)
     clock = Timeline(Clock(), in_model_time=in_model_time)
     clock.axis = replace(clock.axis, from_zero=True)
@@ -67,13 +65,13 @@ def _of_findings(result: Changes) -> Chart:
         clock.axis = Axis(range=(0, blocks), ticks=middles, tick_labels=NAMES, grid=None)
     panels = []
     for change in shown:
-        heading = f"{change._subject}: {change.summary}"
+        heading = panel_title(Move.of_slice(change), result._write)
         heading = f"undecided: {heading}" if change in result.undecided else heading
         is_regression = change in result.regressions
         panel = _of_slice(change, heading, is_regression=is_regression)
         if not has_one_clock:
             curves = _one_after_the_other(change, is_regression=is_regression)
-            panel = replace(panel, curves=curves, spans=[Span(blocks / 2, blocks)])
+            panel = replace(panel, curves=curves, spans=[Span(0, blocks / 2)])
         panels.append(panel)
     notes = [] if changed else ["no group had a change that is large and significant"]
     return lines(_TITLE, clock, panels, notes=notes, dated_by="end")
@@ -124,7 +122,7 @@ def _of_stream(panel: of_streams.Panel, *, has_regression: bool) -> Panel:
     ]
     if "before_low" in course.columns:
         sides = [
-            replace(side, interval=(course[f"{name}_low"], course[f"{name}_high"]))
+            replace(side, interval=(course[f"{name}_low"], course[f"{name}_high"]), is_filled=False)
             for side, name in zip(sides, NAMES, strict=True)
         ]
     spans = [Span(*period)] if period else []
@@ -141,7 +139,9 @@ def _of_slice(change: Change, heading: str, *, is_regression: bool) -> Panel:
     ]
     if after["others"].count():
         name = f"other {plural(change.noun)}, after"
-        curves.append(Curve(name, after["time"], after["others"], colour=GREY, width=1.5))
+        curves.append(
+            Curve(name, after["time"], after["others"], colour=BLACK, dash="dot", width=1.5)
+        )
     quantity = plural(change.noun) if change.measure == "rate" else _quantity(change.measure)
     unit = unit_of(METRIC_OF_MEASURE.get(change.measure, change.measure))
     return Panel(heading, unit, curves, quantity=quantity)
@@ -159,7 +159,7 @@ def _one_after_the_other(change: Change, *, is_regression: bool) -> list[Curve]:
 
 
 def _before(times: Data, values: Data) -> Curve:
-    return Curve("before", times, values, colour=BLACK, dash="dash", width=1.5)
+    return Curve("before", times, values, colour=GREY, width=1.5, is_filled=True)
 
 
 def _after(times: Data, values: Data, *, is_regression: bool | None) -> Curve:

@@ -103,7 +103,14 @@ def clause(move: Move, write: Formatter, *, is_named: bool = True) -> str:
     else:
         change = phrases.moved(before, after, unit, write)
     period = f" during {write.span(*row.period)}" if row.period else ""
-    return f"{code(row.name) if is_named else 'its'} {name} {change}{period}"
+    return f"{subject_of(row) if is_named else 'its'} {name} {change}{period}"
+
+
+def subject_of(row: Row) -> str:
+    """Return the word before a metric: a name, or ``overall`` for all the rows of a log."""
+    if row.stream is None and row.name == f"all {plural(row.noun)}":
+        return "overall"
+    return code(row.name)
 
 
 def name_of_metric(move: Move) -> str:

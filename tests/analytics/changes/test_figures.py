@@ -51,7 +51,7 @@ def test_an_undecided_change_leads_the_figures_and_is_marked_in_the_table():
     found = replace(overview(WEB), moves=[], doubts=[Move(WEB, "p99")], is_inconclusive=True)
     first, *others = figures.of_simulations(found)
     assert (first.label, first.mark, first.tone) == ("`web` p99 latency", "undecided,", None)
-    assert not any(each.mark for each in others)
+    assert {each.mark for each in others} == {"not significant,"}
     (row,) = wording.table(found).layout().rows
     assert [cell for cell in row if cell.endswith("?")] == ["9 s → 3 s ?"]
 

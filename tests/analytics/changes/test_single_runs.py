@@ -111,7 +111,7 @@ def test_a_gross_change_of_failures_in_telemetry_is_never_nothing():
     )
     harm, cure = lab.compare(few, many), lab.compare(many, few)
     assert harm.regressions or harm.undecided
-    assert cure.headline.startswith("`all requests` error rate fell from 64 % to 12 %")
+    assert cure.headline.startswith("Overall error rate fell from 64 % to 12 %")
     assert "No significant" not in str(cure)
 
 

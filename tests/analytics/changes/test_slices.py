@@ -284,7 +284,7 @@ def test_a_cell_opens_with_the_plain_verdict():
     result = compare(BEFORE, slower(AFTER, 0.4, pl.lit(1) == 1))
     text = BeautifulSoup(result._repr_html_(), "html.parser").text
     assert text.startswith(f"before and after{plain(result.headline)}")
-    assert result.headline.startswith("`all requests` p50 latency fell from ")
+    assert result.headline.startswith("Overall p50 latency fell from ")
     assert result.findings[0]._factor() in text
 
 

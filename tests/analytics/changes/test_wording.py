@@ -9,8 +9,8 @@ from foundation_lab.analytics.changes.redaction import for_pages
 from foundation_lab.analytics.changes.result import Change, Changes
 from foundation_lab.lab import compare
 
-FAILED = "`all requests` error rate rose from 10 % to 20 %"
-SLOWER = "`all requests` p50 latency rose from 100 ms to 200 ms"
+FAILED = "Overall error rate rose from 10 % to 20 %"
+SLOWER = "Overall p50 latency rose from 100 ms to 200 ms"
 
 
 def change(measure="latency", before=0.1, after=0.2, **fields):
@@ -39,8 +39,8 @@ def result(*findings, **fields):
             "`team = A` traffic share rose from 10 % to 20 %",
             None,
         ),
-        (change("rate", 1230, 5), "`all requests` arrival rate fell from 1,230/s to 5/s", None),
-        (change("rate", 0.01, 0.02), "`all requests` arrival rate rose from 36/h to 72/h", None),
+        (change("rate", 1230, 5), "Overall arrival rate fell from 1,230/s to 5/s", None),
+        (change("rate", 0.01, 0.02), "Overall arrival rate rose from 36/h to 72/h", None),
     ],
 )
 def test_verdict_figure_and_cell_agree_on_each_measure(finding, clause, tone):
@@ -65,7 +65,10 @@ def test_verdict_says_what_may_be_chance():
     assert undecided.headline == f"{FAILED}, but in a few bursts, which may be chance."
     assert (undecided.figures[0].tone, undecided.table.layout().rows[0][2][-1]) == (None, "?")
     beside = result(change(), overall=errors)._card
-    assert (beside.headline, beside.details) == (f"{SLOWER}.", [f"{FAILED}, which may be chance"])
+    assert (beside.headline, beside.details) == (
+        f"{SLOWER}.",
+        [f"{FAILED.lower()}, which may be chance"],
+    )
     assert not result(*errors, overall=errors)._card.details
 
 
@@ -82,10 +85,12 @@ def test_doubtful_failures_are_named_from_half_as_many_more_and_one_percent(afte
     assert found.sentences[1:-1] == [sentence] * is_named
 
 
-def test_verdict_without_findings_counts_the_work_and_marks_no_figure():
+def test_verdict_without_findings_counts_the_work_and_colours_no_figure():
     card = result(overall=(change(low=0.5),), noun="vote")._card
     assert card.headline == "No significant change between 1,000 votes before and 900 after."
-    assert [(each.value, each.tone, each.mark) for each in card.figures] == [("200 ms", None, "")]
+    assert [(each.value, each.tone, each.mark) for each in card.figures] == [
+        ("200 ms", None, "not significant,")
+    ]
     unfit = result(measures=(), notes=("Too few.",))
     assert str(unfit) == "The two sides cannot be compared.\nCaution: Too few."
 
