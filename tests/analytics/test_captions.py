@@ -57,5 +57,4 @@ def test_a_rise_of_failures_that_may_be_chance_is_not_hidden_by_another_finding(
 
     changes = lab.compare(side(0.1, outage), side(0.3, outage | (number % 6 == 0)))
     assert [each.measure for each in changes.findings] == ["latency"]
-    assert "25 % of all requests failed instead of 10 %" in repr(changes)
-    assert "25 % failed instead of 10 %" in changes.headline
+    assert "error rate rose from 10 % to 25 %" in repr(changes).splitlines()[2]

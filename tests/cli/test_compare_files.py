@@ -28,7 +28,8 @@ def compare(folder, *more, before="a.log", **after):
 def test_a_slower_route_fails_the_gate_and_is_drawn(tmp_path):
     done = compare(tmp_path, "--out", "page.html", pay=300)
     assert done.returncode == 1
-    assert done.stdout.splitlines()[1].startswith("route = GET /pay/{id}: latency ×3 ")
+    assert done.stdout.splitlines()[1].startswith("`route = GET /pay/{id}` p50 latency rose ")
+    assert " ×3 (" in done.stdout
     assert 'aria-label="regression"' in (tmp_path / "page.html").read_text(encoding="utf-8")
 
 
@@ -73,7 +74,7 @@ def test_the_gate_does_not_pass_an_outage_in_a_folder_of_logs(tmp_path):
     done = command_line("compare", "old", "new", "--set", "unit=us", folder=tmp_path)
     assert done.returncode == 2
     assert done.stdout.splitlines()[1].startswith(
-        "Undecided: 16.7 % of all requests failed instead of 0 %"
+        "Overall error rate rose from 0 % to 16.7 %, but in a few bursts"
     )
 
 
@@ -83,7 +84,7 @@ def test_a_newly_missed_objective_leads_and_fails_the_command(tmp_path):
     bakery_run(limits=limits, till=0.054).save(tmp_path / "new")
     done = command_line("compare", "old", "new", folder=tmp_path)
     assert done.returncode == 1
-    assert "52 ms" in done.stdout.splitlines()[0]
+    assert "52 ms" in done.stdout.splitlines()[1]
 
 
 @pytest.mark.parametrize(("least", "code"), [("0.05", 1), ("5", 2)])

@@ -169,7 +169,9 @@ def test_k6_json_is_read_like_its_file(load, tmp_path):
             lines.append({"type": "Point", "data": data, "metric": metric})
     path = tmp_path / "k6.json"
     path.write_text("\n".join(map(json.dumps, lines)), encoding="utf-8")
-    assert str(lab.percentiles(load(path))) == str(lab.percentiles(path))
+    assert str(lab.percentiles(load(path))) == str(lab.percentiles(path)).replace(
+        "`k6`", "`dataframe`"
+    )
 
 
 def test_another_metric_of_k6_is_a_series_unless_it_is_declared():

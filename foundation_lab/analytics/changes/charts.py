@@ -12,13 +12,12 @@ if TYPE_CHECKING:
     from foundation_lab.analytics.overview.runs import Runs
 
 _DRAWN_AS: Final = {
-    **dict.fromkeys(("error_rate", "errors"), "error_rate"),
-    **dict.fromkeys(("in_flight", "stuck", "unfinished", "wait"), "in_flight"),
+    "errors": "error_rate",
     "rate": "arrivals",
-    "throughput": "throughput",
-    "p50": "p50",
+    "tail": "p99",
+    **dict.fromkeys(("stuck", "unfinished", "wait"), "in_flight"),
 }
-"""The line that shows each metric. Any other statistic of latency is drawn as p99."""
+"""The line that shows each metric that only a comparison has."""
 
 _WITHOUT_CHANGES: Final = 3
 """The charts that show that nothing changed."""
@@ -37,4 +36,4 @@ def charted(found: Overview, runs: Runs) -> list[tuple[str, str]]:
 
 
 def _line_of(move: Move) -> tuple[str, str]:
-    return move.row.name, _DRAWN_AS.get(move.metric, "p99")
+    return move.row.name, _DRAWN_AS.get(move.metric, move.metric)

@@ -22,10 +22,12 @@ from foundation_lab.measures.open_figures import with_bounds
 from foundation_lab.units.values import COUNT, NUMBER, PER_SECOND
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Callable, Sequence
 
     from foundation_lab.analytics.changes.result import Changes
     from foundation_lab.analytics.overview.result import Overview
+    from foundation_lab.charts.drawing.chart import Chart
+    from foundation_lab.charts.page.graphic import Graphic
     from foundation_lab.documents.blocks import Block
 
 _SCHEMA: Final[dict[str, pl.DataType]] = {
@@ -90,9 +92,19 @@ def main_chart(result: Changes, overview: Overview | None) -> list[Block]:
         return []
     found = result._displayed
     if overview is None or found is None or not (lines := charted(found, overview._runs)):
-        return [Figure(result._chart)]
+        return [Figure(partial(_untitled, result._chart))]
     runs = overview._runs
-    return [Figure(partial(overlays, runs, lines)), Paragraph(method_of(runs), Role.METHOD)]
+    return [
+        Figure(partial(_untitled, overlays, runs, lines)),
+        Paragraph(method_of(runs), Role.METHOD),
+    ]
+
+
+def _untitled(draw: Callable[..., Chart], *arguments: object) -> Graphic:
+    """Return a chart for below a verdict, which makes its title redundant."""
+    from foundation_lab.charts.page.graphic import graphic_of  # noqa: PLC0415  (slow to load)
+
+    return graphic_of(draw(*arguments), has_title=False)
 
 
 def report(result: Changes, overview: Overview | None) -> list[Section]:
@@ -112,7 +124,12 @@ def with_evidence(sections: Sequence[Section], overview: Overview | None) -> lis
     runs, stated = overview._runs, set[str]()
     without_repeats(sections, stated)
     resources = [Figure(partial(resources_chart, runs))]
-    rest = Section("", without_repeats(overview._blocks(), stated), anchor="overview")
+    of_streams = partial(_untitled, overlays, runs, ())
+    blocks = [
+        replace(block, draw=of_streams) if isinstance(block, Figure) else block
+        for block in without_repeats(overview._blocks(), stated)
+    ]
+    rest = Section("", blocks, anchor="overview")
     return [
         *sections,
         Section(

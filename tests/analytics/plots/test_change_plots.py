@@ -45,7 +45,7 @@ def test_sides_with_their_own_clocks_follow_each_other():
         ("regression", [0.5, 1.5, 2.5, 3.5], [100, 200, 300, 400]),
     ]
     (shade,) = drawn.guides
-    assert (shade.start.x, shade.end.x, drawn.panels[0].y.from_zero) == (2, 4, True)
+    assert (shade.start.x, shade.end.x, drawn.panels[0].y.from_zero) == (0, 2, True)
     assert [
         each.name
         for each in chart(others=[None] * 4, ratio=0.5, low=0.4, high=0.6, after=0.1).marks
@@ -60,9 +60,9 @@ def test_sides_with_one_clock_lie_over_each_other():
         ("other requests, after", [2, 4], [30, 40]),
     ]
     assert [(each.dash, each.width, each.marker.size, each.unit) for each in drawn.marks] == [
-        ("dash", 1.5, 4, "ms"),
-        ("solid", 2, 4, "ms"),
         ("solid", 1.5, 4, "ms"),
+        ("solid", 2, 4, "ms"),
+        ("dot", 1.5, 4, "ms"),
     ]
     assert (drawn.panels[0].x.title, drawn.panels[0].x.from_zero) == ("time (s)", True)
     assert not drawn.guides

@@ -84,7 +84,7 @@ def test_a_changed_rule_leads_a_comparison(limit, tmp_path):
     assert ONE_GUEST.name in better.headline
     assert lab.compare(broken, broken)._rules == lab.compare(sound, sound)._rules == ()
     assert ONE_GUEST.name in worse.headline
-    assert str(worse).startswith(worse.headline)
+    assert str(worse).splitlines()[1] == worse.headline
     assert ONE_GUEST.name in worse.report(tmp_path / "page.md").read_text(encoding="utf-8")[:300]
 
 
