@@ -26,6 +26,8 @@ def context_of_sides(sides: Mapping[str, Any], scope: str) -> Context:
     lengths = {simulated(run) if run.facts.is_simulated else "" for run in runs}
     length = lengths.pop() if len(lengths) == 1 and len(runs) == len(sides) else ""
     names = names_in(*runs, with_resources=False) if runs else Names()
+    if len(sides) > len(NAMES):  # charts then need the colours to tell the runs apart
+        names = Names(labels=names.labels)
     return Context(system_of(sides.values()), [_roles(list(sides)), scope, length], names)
 
 

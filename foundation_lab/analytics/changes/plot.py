@@ -15,6 +15,7 @@ from foundation_lab.analytics.changes.changed_metrics import METRIC_OF_MEASURE, 
 from foundation_lab.analytics.changes.populations import NAMES
 from foundation_lab.analytics.changes.redaction import for_pages
 from foundation_lab.analytics.changes.wording import panel_title, unit_of
+from foundation_lab.analytics.explore.wording.phrases import column_label
 from foundation_lab.charts.drawing.canvas import empty_chart
 from foundation_lab.charts.drawing.chart import Axis
 from foundation_lab.charts.drawing.incidents import lanes_of, lanes_of_runs, placed
@@ -33,14 +34,6 @@ if TYPE_CHECKING:
     from foundation_lab.recording.dataframes import Backdrop
 
 _TITLE: Final = "What changed, and for whom"
-_AXIS_NAMES: Final = {
-    "latency": "median",
-    "wait": "mean time in system",
-    "tail": "slow outliers",
-    "errors": "failed",
-    "traffic": "share",
-    "in_flight": "in flight",
-}
 
 
 def changes(result: Changes) -> Chart:
@@ -126,7 +119,8 @@ def _of_stream(panel: of_streams.Panel, *, has_regression: bool) -> Panel:
             for side, name in zip(sides, NAMES, strict=True)
         ]
     spans = [Span(*period)] if period else []
-    quantity = _quantity(panel.metric)
+    # The heading names the metric, unless another one is drawn in its place.
+    quantity = "" if panel.metric == panel.move.metric else column_label(panel.metric)
     return Panel(panel.text, unit_of(panel.metric), sides, quantity=quantity, spans=spans)
 
 
@@ -142,7 +136,7 @@ def _of_slice(change: Change, heading: str, *, is_regression: bool) -> Panel:
         curves.append(
             Curve(name, after["time"], after["others"], colour=BLACK, dash="dot", width=1.5)
         )
-    quantity = plural(change.noun) if change.measure == "rate" else _quantity(change.measure)
+    quantity = "median" if change._hides_in_median else ""
     unit = unit_of(METRIC_OF_MEASURE.get(change.measure, change.measure))
     return Panel(heading, unit, curves, quantity=quantity)
 
@@ -165,7 +159,3 @@ def _before(times: Data, values: Data) -> Curve:
 def _after(times: Data, values: Data, *, is_regression: bool | None) -> Curve:
     name, colour = ("after, a regression", RED) if is_regression else ("after", BLUE)
     return Curve(name, times, values, colour=colour, width=2)
-
-
-def _quantity(metric: str) -> str:
-    return _AXIS_NAMES.get(metric, metric.replace("_", " "))
