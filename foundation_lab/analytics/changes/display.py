@@ -100,11 +100,12 @@ def main_chart(result: Changes, overview: Overview | None) -> list[Block]:
     ]
 
 
-def _untitled(draw: Callable[..., Chart], *arguments: object) -> Graphic:
-    """Return a chart for below a verdict, which makes its title redundant."""
+def _untitled(draw: Callable[..., Chart | None], *arguments: object) -> Graphic | None:
+    """Return a chart without its title, since each of its parts has a heading."""
     from foundation_lab.charts.page.graphic import graphic_of  # noqa: PLC0415  (slow to load)
 
-    return graphic_of(draw(*arguments), has_title=False)
+    chart = draw(*arguments)
+    return None if chart is None else graphic_of(chart, has_title=False)
 
 
 def report(result: Changes, overview: Overview | None) -> list[Section]:
@@ -123,7 +124,6 @@ def with_evidence(sections: Sequence[Section], overview: Overview | None) -> lis
         return list(sections)
     runs, stated = overview._runs, set[str]()
     without_repeats(sections, stated)
-    resources = [Figure(partial(resources_chart, runs))]
     of_streams = partial(_untitled, overlays, runs, ())
     blocks = [
         replace(block, draw=of_streams) if isinstance(block, Figure) else block
@@ -132,9 +132,7 @@ def with_evidence(sections: Sequence[Section], overview: Overview | None) -> lis
     rest = Section("", blocks, anchor="overview")
     return [
         *sections,
-        Section(
-            "Resources", resources, subtitle=f"{runs.every[0].label} in grey", anchor="resources"
-        ),
+        Section("", [Figure(partial(_untitled, resources_chart, runs))], anchor="resources"),
         Section("Appendix: the other charts and tables", [rest], anchor="appendix", is_folded=True),
     ]
 
