@@ -168,7 +168,6 @@ class Section:
     Attributes:
         title: Plain text.
         blocks: The content.
-        subtitle: A few words beside the title on how to read its chart.
         anchor: The name by which a link can refer to it in a page.
         is_folded: Whether a browser hides the content until the title is clicked.
         tone: Whether the section gives good or bad news, if it is a verdict.
@@ -178,7 +177,6 @@ class Section:
     title: str
     blocks: Sequence[Block]
     _: KW_ONLY
-    subtitle: str = ""
     anchor: str = ""
     is_folded: bool = False
     tone: Literal["good", "bad", "neutral"] | None = None

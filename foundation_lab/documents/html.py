@@ -72,11 +72,13 @@ class _Writer:
         self._is_page, self._look = is_page, self._style.look
         self._line = "p" if is_page else "div"
         self._title = ""  # of the latest section, which a chart need not repeat
+        self._page_title = ""  # nor this
         self._has_verdict = False
         self.scripts: dict[str, None] = {}
 
     def header(self, title: str, context: Context) -> str:
         """Return the title and the context. They share a line if the title is the model's name."""
+        self._page_title = title
         look = ' class="brief"' if title == context.subject else ""
         if context.subject in title:
             context = replace(context, subject="")
@@ -184,7 +186,7 @@ class _Writer:
             return f"<details{anchor}>{summary}{content}</details>"
         tag = "section" if is_outermost else "div"
         look = self._look((self._is_page and section.tone) or "section")
-        heading = self._heading(section.title, section.subtitle, is_main=is_outermost)
+        heading = self._heading(section.title, is_main=is_outermost)
         return f"<{tag}{anchor}{look}>{heading}{content}</{tag}>\n"
 
     def _figure(self, figure: Figure) -> str:
@@ -196,7 +198,7 @@ class _Writer:
         if isinstance(drawn, Markup):
             self.scripts |= dict.fromkeys(drawn.scripts)
             return f'<div class="part">{drawn.html}</div>'
-        graphic = graphic_of(drawn, has_title=drawn.title != self._title)
+        graphic = graphic_of(drawn, has_title=drawn.title not in {self._title, self._page_title})
         self.scripts |= dict.fromkeys(graphic.scripts)
         return graphic.fragment() if self._is_page else graphic.output()
 
