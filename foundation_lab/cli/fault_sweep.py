@@ -109,7 +109,7 @@ def fault_sweep(
 ) -> None:
     """Find the faults that break a model, and how long they must last.
 
-    Tries each standard fault on each component, and writes a report with a heat map. Exits with
+    Tries each standard fault on each component, and writes a report with a bar chart. Exits with
     code 0 whatever it finds; to fail a CI job, use the test that it prints.
 
     With --schedules, tries random sequences of faults, and exits with code 1 if one breaks a rule.

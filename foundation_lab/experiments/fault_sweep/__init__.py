@@ -9,7 +9,7 @@ Start with `api`, then read `search`.
 - `baseline`: checks the model without faults.
 - `search`: bisects the duration of one fault on one target.
 - `runner`: makes the runs that the searches ask for, on the workers of a sweep.
-- `result`, `wording`, `plot`: the result, its sentences and its heat map.
+- `result`, `wording`, `plot`: the result, its sentences and its charts.
 - `regression`, `script`: the test that repeats a finding, and its code.
 - `meter`: the progress.
 """

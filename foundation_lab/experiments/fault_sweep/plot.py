@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 from collections import defaultdict
+from dataclasses import replace
 from itertools import groupby
 from typing import TYPE_CHECKING, Final
 
@@ -12,7 +13,7 @@ import polars as pl
 from foundation_lab.charts.drawing.canvas import Canvas, empty_chart
 from foundation_lab.charts.drawing.chart import Axis
 from foundation_lab.charts.drawing.labels import numbered, row_labels
-from foundation_lab.charts.drawing.marks import Bars
+from foundation_lab.charts.drawing.marks import Bars, Label, Position, Share, vertical_rule
 from foundation_lab.charts.drawing.timeline import Timeline
 from foundation_lab.charts.palette import BLACK, GREY, ORANGE, RED, colours_of, translucent
 from foundation_lab.charts.shapes.lanes import lanes
@@ -23,6 +24,7 @@ from foundation_lab.experiments.fault_sweep.cells import own_length, place_of
 from foundation_lab.experiments.fault_sweep.search import DEFECT, DOWN, MISSED, TOLERATED, UNDECIDED
 from foundation_lab.prose import plain
 from foundation_lab.units.clock import Clock
+from foundation_lab.units.formatting import duration_text
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -43,6 +45,9 @@ _COLOURS: Final = {
     DOWN: RED,
     DEFECT: BLACK,
 }
+
+_MARGIN: Final = 0.04
+"""The share of a schedule's length that follows its last moment."""
 
 _MOST_BARS: Final = 60
 _BAR_PIXELS: Final = 26
@@ -111,8 +116,14 @@ def timeline(
     if math.isfinite(broken_at):
         end = max(end, broken_at)
     colours = dict.fromkeys(spans["state"], GREY) | colours_of(spans["state"])
-    time = Timeline(Clock(), (timing.since, end))
-    return lanes(_OF_SCHEDULE, time, spans, colours, finding=plain(finding), incidents=False)
+    time = Timeline(Clock(), (timing.since, end + _MARGIN * (end - timing.since)))
+    chart = lanes(_OF_SCHEDULE, time, spans, colours, finding=plain(finding), incidents=False)
+    if not math.isfinite(broken_at):
+        return chart
+    (at,) = time.at([broken_at])
+    text = f"✗ broken at {duration_text(broken_at)}"
+    label = Label(text, Position(at, Share(1)), RED, side="right", edge="bottom")
+    return replace(chart, guides=(*chart.guides, vertical_rule(at, RED), label))
 
 
 def _stretches(finding: Finding) -> Iterator[tuple[str, float, float]]:
@@ -130,6 +141,5 @@ def _stretches(finding: Finding) -> Iterator[tuple[str, float, float]]:
 
 def _name(finding: Finding, found: FaultSweep) -> str:
     """Return a fault with its targets, and with its start if the user chose that."""
-    fault = finding.cell.fault
-    text = f"{' + '.join(finding.cell.targets)} {wording.fault_text(fault)}"
+    fault, text = finding.cell.fault, wording.label_of(finding.cell)
     return text if fault.start == found._call.timing.start else f"{text} at {fault.start:g} s"

@@ -82,6 +82,11 @@ def name_of(cell: Cell) -> str:
     return name_faults((cell.fault.kind, target) for target in cell.targets)
 
 
+def label_of(cell: Cell) -> str:
+    """Return a fault with its targets and its settings, as the name of a row."""
+    return f"{' + '.join(cell.targets)} {fault_text(cell.fault)}"
+
+
 def _figures(found: FaultSweep) -> Iterator[KeyFigure]:
     findings = found._findings
     breaking = [each for each in findings if each.verdict in BREAKING]
@@ -191,10 +196,10 @@ def _table(found: FaultSweep, shown: int) -> Table:
         cells = [Worded(0, length_text(0)) if each == 0 else each for each in frame[name]]
         return Column(name, cells, SECONDS, name.replace("_", " "), bool(frame[name].count()))
 
-    faults = [Worded(each.cell.fault.kind, fault_text(each.cell.fault)) for each in findings]
+    faults = [Worded(each.cell.fault.kind, label_of(each.cell)) for each in findings]
     seeds = [OutOf(count, len(found.seeds)) for count in frame["failed_seeds"]]
     columns = [
-        Column("target", frame["target"], TEXT),
+        Column("target", frame["target"], TEXT, is_displayed=False),
         Column("fault", faults, TEXT),
         Column("verdict", list(map(_verdict_cell, findings)), TEXT),
         lengths("breaks_at"),

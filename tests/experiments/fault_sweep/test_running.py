@@ -199,8 +199,7 @@ def test_display_has_the_test_the_limits_and_only_the_broken_rows(found):
         len(found._card.table.displayed_rows) == len(found.frame.filter(verdict="limit missed")) > 0
     )
     assert found._card.table.layout().rows[0] == [
-        "db",
-        "crash",
+        "db crash",
         "limit missed",
         "2 s",
         "1 of 1",
