@@ -38,5 +38,5 @@ def test_column_decides_which_work_is_analysed(run):
 def test_gate_names_the_span_that_it_judged():
     limits = {"mean": 3, "nurse.mean_wait": 9}
     verdicts = lab.gate(clinic, seeds=1, until=61, at_most=limits, workers=0)
-    assert ["jab" in line for line in str(verdicts).splitlines()[3:5]] == [True, False]
+    assert ["jab" in row[0] for row in verdicts._card.table.layout().rows] == [True, False]
     assert verdicts.objectives[0].name == "mean at most 3"

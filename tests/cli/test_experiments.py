@@ -30,7 +30,7 @@ def run(tmp_path):
 def test_sweep_shows_intervals_and_resumes_with_the_table_of_python(run, tmp_path):
     command = f"sweep --vary {SLOTS}=1..2 --variant failing --seeds 4 --seed 0"
     shown = run(f"{command} --at-least success=0.9").stdout
-    assert re.search(r"failing, concurrency=2 .*% \[.*\] +-.*\] \* +0 of 4", shown)
+    assert re.search(r"failing, concurrency=2 .*% \[.*\] +-.*\] ▼ +0 of 4", shown)
     again = run(f"{command} --json")
     expected = sweep_here(shop(tmp_path), {SLOTS: [1, 2]}, variants=True, seeds=range(4))
     assert json.loads(again.stdout)["digest"] == expected.digest
@@ -129,7 +129,7 @@ def test_validate_refuses_a_sweep_with_too_many_runs(run):
 def test_results_are_printed_if_their_table_does_not_fit_on_the_disk(run, monkeypatch):
     monkeypatch.setattr(pl.DataFrame, "write_parquet", fill_disk)
     done = run("sweep --seeds 2")
-    assert (done.returncode, "2 runs of 1 setting" in done.stdout) == (2, True)
+    assert (done.returncode, "Runs done: 2 of 2" in done.stdout) == (2, True)
     assert re.search("error: .* the disk .* is full", done.stderr)
 
 

@@ -14,7 +14,7 @@ COMMANDS = {
     "run {} --no-report --force": "made by shop(tills=3, rate=5, api_key='***')",
     "run {} --no-report --force --row-limit 20": "made by shop(tills=3, rate=5, api_key='***')",
     "run {} --keep aggregates --force": "made by shop(tills=3, rate=5, api_key='***')",
-    "sweep {} --vary tills=1,2 --seeds 2 --workers 0 --page page.html": "4 runs of 2 settings",
+    "sweep {} --vary tills=1,2 --seeds 2 --workers 0 --page page.html": "2 settings · 2 seeds",
     "find {} tills=2..3 --at-most mean=5s --at-most users.error_rate=50% --workers 0": (
         "`tills=2` is the first value"
     ),
@@ -80,7 +80,7 @@ def test_bug_is_not_taken_for_a_missed_limit(folder, command, function):
         (f"gate {SHOP} --until 6 --seeds 2 --at-least success=1 --workers 0", 1, "shop failed"),
         (f"validate {SHOP} --set tills=4", 0, "valid (shop(tills=4, rate=7, api_key=''), seed 1)"),
         (f"validate {SHOP} --set tills=0", 2, "shop_file.py, line"),
-        (f"compare {SHOP} --until 6 --workers 0", 0, "1 run of 1 setting"),
+        (f"compare {SHOP} --until 6 --workers 0", 0, "1 run of 6 s"),
         (f"compare {SHOP} monday", 2, "Pass two functions"),
         (f"check {SHOP} monday", 2, "Only a learned model"),
         (f"reproduce monday --model {SHOP}", 0, "identical"),

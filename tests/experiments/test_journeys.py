@@ -11,6 +11,7 @@ from foundation_lab import Backend, Consumer, Queue, Simulation, Workload, lab, 
 from foundation_lab.analytics.objectives.verdicts import objectives
 from foundation_lab.errors import UnknownName
 from tests.cli.running import command_line
+from tests.experiments.comparison.by_hand import settings_in
 
 SHOP = """
 name: shop
@@ -135,8 +136,7 @@ def test_table_names_the_client_whose_journeys_changed(shop):
 
 
 def test_table_has_room_for_journeys_that_did_not_change(shop):
-    table = sweep(shop(), journeys=True)._card.table
-    assert "journeys p99 latency" in table.layout().headings
+    assert "journeys p99 latency" in settings_in(sweep(shop(), journeys=True)).headings
 
 
 def test_results_without_journeys_name_the_option(shop):

@@ -46,7 +46,7 @@ def test_metrics_of_a_run_without_clients_are_those_of_its_main_work(model, plur
     assert figures["mean"] == pytest.approx(successful.mean())
     assert figures["p99"] == pytest.approx(successful.quantile(0.99, "linear"), rel=0.02)
     assert results.frame["finished"][0] == len(work)
-    assert f"the metrics describe {plural}" in str(results)
+    assert f"The metrics describe {plural}" in str(results)
 
 
 @pytest.mark.parametrize("keep", ["events", "aggregates"])

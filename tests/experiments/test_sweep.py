@@ -125,7 +125,7 @@ def test_precision_adds_seeds_until_the_interval_is_narrow():
     row = results.summary().row(0, named=True)
     assert results.precise
     assert 0.035 < row["high"] / row["estimate"] - 1 <= 0.05
-    assert "25 runs of 1 setting; precision not" in repr(
+    assert "25 runs · 25 seeds · precision not" in repr(
         sweep_here(noisy, precision=0.01, max_seeds=25)
     )
     assert len(sweep_here(lambda seed: 1 / 0, precision=0.01, metrics="value")) == 20
@@ -166,7 +166,7 @@ def test_plot_shows_the_summary_and_keeps_text_as_text():
     high = results.summary("mean")["high"][1]
     assert line.y[0] + line.error_y.array[0] == pytest.approx(1000 * high)
     assert results.plot(x="name").data[2].x == ("&lt;b&gt;", "c")
-    assert "<b>" not in results._repr_html_()
+    assert "name=<b>" not in results._repr_html_()
 
 
 def test_recording_of_a_model_that_ignores_its_seed_is_refused():
@@ -274,7 +274,7 @@ def test_setting_with_too_many_requests_is_refused_before_the_first_run(tmp_path
 
 def test_parameter_with_the_name_of_a_column_is_renamed_with_a_note():
     results = sweep_here(lambda seed, failed: seed + failed, {"failed": [1, 2]}, seeds=2)
-    assert "the parameter failed is called setting.failed in tables" in repr(results)
+    assert "parameter `failed` is called `setting.failed` in tables" in repr(results)
     assert results.summary().select("setting.failed", "failed").rows() == [(1, 0), (2, 0)]
 
 

@@ -4,5 +4,5 @@ Start with `ranges`, which repeats each run with faster and with slower work.
 
 - `basis`: the observed load and the caveats behind a learned model.
 - `reliability`: uses the basis to report the busiest resource, collapses and caveats of a setting.
-- `validation`: compares a forecast with what actually happened.
+- `validation`, `plot`: compare a forecast with what actually happened.
 """

@@ -72,7 +72,7 @@ def test_settings_are_compared_with_the_first():
     assert (errors.measure, errors.conditions) == ("errors", {"stream": "orders"})
     assert (errors.before, errors.after) == (0, pytest.approx(0.2, abs=0.03))
     assert changes.table["setting", "agreeing", "seeds"].row(0) == ("outage=1.0", 4, 4)
-    assert str(changes).startswith("With `outage=1.0`, `orders` error rate rose")
+    assert changes.headline.startswith("With `outage=1.0`, `orders` error rate rose")
     assert all(change.conditions == {"stream": "orders"} for change in changes.findings)
 
 

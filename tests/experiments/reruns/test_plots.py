@@ -1,5 +1,6 @@
 import numpy as np
 import pytest
+from bs4 import BeautifulSoup
 
 from foundation_lab import lab
 from foundation_lab.charts.drawing.marks import Band, Line, Points
@@ -53,5 +54,6 @@ def test_answers_are_sections_of_a_report(tmp_path):
     found = [analysed(name) for name in ("anomalies", "compare")]
     sections = {"Across seeds": [*found, lab.plot(found[0])]}
     page = lab.report(outages(), tmp_path / "report.html", sections=sections).read_text("utf-8")
-    assert "to 100 % between" in page
-    assert found[1].headline.rpartition("`")[2] in page
+    text = BeautifulSoup(page, "html.parser").text
+    assert "to 100 % between" in text
+    assert found[1].headline.rpartition("`")[2] in text

@@ -156,7 +156,8 @@ print(lab.sweep(model, **{PLAN}, workers=2, out={str(tmp_path)!r}, progress=show
             os.killpg(parent.pid, signal.SIGINT)  # a terminal signals the workers, too
         output, errors = parent.communicate(timeout=60)  # a living worker keeps the pipes open
     if end == "Ctrl-C":
-        assert "`troubled`: 7 runs of 2 settings; interrupted" in output
+        assert "`troubled` · 7 runs" in output
+        assert "· interrupted" in output
         assert ["RunInterrupted" in line for line in errors.splitlines()] == [True]
     (tmp_path / "once").touch()
     results = sweep_here(partial(troubled, str(tmp_path), "hangs"), **PLAN, out=tmp_path)
@@ -307,7 +308,7 @@ def test_ctrl_c_ends_unfinished_runs_and_only_local_workers(monkeypatch, is_loca
     monkeypatch.setattr(idle_workers, "key_for", lambda _: None)
     executor = None if is_local else Hanging()
     results = lab.sweep(abs, seeds=2, workers=2, executor=executor, progress=interrupt)
-    assert "1 run of 1 setting; interrupted" in repr(results)
+    assert (len(results), "· interrupted" in repr(results)) == (1, True)
     assert (unfinished.cancelled(), ended) == ((False, [True, False]) if is_local else (True, []))
 
 

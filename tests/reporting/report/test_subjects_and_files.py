@@ -229,10 +229,10 @@ def test_sweep_of_two_parameters_opens_with_its_extremes_and_its_plot(tmp_path):
     )
     text = write_report(results, tmp_path / "r.html").read_text(encoding="utf-8")
     page = BeautifulSoup(text, "html.parser")
-    assert (page.h1.text, page.section["id"]) == ("value by a and b", "answer")
+    assert (page.h1.text, page.section["id"]) == ("sweep of a and b", "answer")
     assert "value ranged from" in page.section.text
     assert "b=3" in page.select_one("#plot").text
-    assert results.view()._repr_html_().count("<img") == 1  # only the sliders
+    assert results.view()._repr_html_().count("<img") == 2  # the plot and the sliders
 
 
 def test_values_of_a_table_reach_the_workbook_unchanged(sweep, tmp_path):

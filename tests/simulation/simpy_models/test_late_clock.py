@@ -57,9 +57,9 @@ def test_throughput_of_a_simulation(opens, keep):
 def test_the_length_is_shown_instead_of_the_end():
     gate = lab.gate(late, until=780, warm_up=550, seeds=1, at_most={"visit.mean": 99}, workers=0)
     for text in (repr(recorded(None)), repr(lab.aggregate(late, until=780)), str(gate)):
-        assert "300 units" in text
+        assert "300 units" in text.replace("time units", "units")
         assert "780" not in text
-    assert "70 units" in str(gate)
+    assert "first 70 time units" in str(gate)
 
 
 def test_an_end_before_the_start_is_refused():
