@@ -169,7 +169,7 @@ def test_sliders_follow_the_keyboard_in_a_page_and_stay_apart_in_a_notebook(tmp_
         expected = [
             cell for row in rows_in(slider_panel(view).select(".setting")[1]) for cell in row
         ]
-        assert page.locator(".setting:visible td").all_inner_texts() == expected
+        assert page.locator(".setting:visible td").all_text_contents() == expected
         # A ring surrounds this setting's dot in each panel, and a frame its chart over time.
         rings = page.locator("#plot .chosen")
         assert rings.count() == page.locator("#plot .panel").count()
