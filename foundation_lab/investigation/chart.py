@@ -18,6 +18,7 @@ from foundation_lab.charts.palette import (
     BLUE,
     FAULT_COLOUR,
     GREY,
+    PINK,
     RED,
     translucent,
 )
@@ -37,7 +38,7 @@ _LONGEST_TEXT: Final = 110
 
 _MOST_CLUES: Final = 8
 _LONGEST_CLUE: Final = 70
-_SOURCE_COLOURS: Final = {"traces": BLUE, "logs": RED, "metrics": GREY}
+_SOURCE_COLOURS: Final = {"traces": BLUE, "logs": PINK, "metrics": GREY}
 
 _ROOM_FOR_CLUES: Final = 3
 """The length of the axis of strengths, as a multiple of the longest bar."""

@@ -97,14 +97,14 @@ def has_bounds(track: Track, *metrics: str) -> bool:
     return any(isinstance(each, OpenFigure) for name in metrics for each in track.windows[name])
 
 
-def difference(pairs: Pairs, plot: Plot) -> float:
-    """Return how far apart the runs' lines are, from 0 if they are equal to 1.
+def difference(pairs: Pairs, plot: Plot, runs: int) -> float:
+    """Return how far apart the lines of so many runs are, from 0 if they are equal to 1.
 
     It is the area between the highest and the lowest line, as a share of that below the highest.
-    A gap counts as 0, so that an outage differs from a working system.
+    A gap counts as 0, and so does a run without the stream.
     """
-    lines = np.zeros((len(pairs), max(run.first_window + len(run.edges) for run, _ in pairs)))
-    for line, (run, track) in zip(lines, pairs, strict=True):
+    lines = np.zeros((runs, max(run.first_window + len(run.edges) for run, _ in pairs)))
+    for line, (run, track) in zip(lines, pairs, strict=False):
         values = np.nan_to_num(np.array(track.windows[plot.metric], dtype=float), posinf=0)
         line[run.first_window : run.first_window + len(values)] = values
     area = max(lines.max(axis=0).mean(), plot.floor)
@@ -176,7 +176,7 @@ def _coloured(runs: Runs) -> list[Run]:
     def distance(run: Run) -> float:
         own = (track for track in run.tracks if track.kind == STREAM and track.name in baseline)
         return sum(
-            difference([baseline[track.name], (run, track)], plot)
+            difference([baseline[track.name], (run, track)], plot, 2)
             for track in own
             for plot in KINDS[STREAM].plots
         )

@@ -48,16 +48,16 @@ def stream_charts(lines: Lines) -> list[Panel | Text]:
     scores = {}
     for plot in plots:
         for name, pairs in streams.items():
-            score = difference(pairs, plot) if len(pairs) == len(runs.every) else 1
-            if score:
+            if score := difference(pairs, plot, len(runs.every)):
                 scores[name, plot] = score * _WEIGHTS[plot.metric]
     ranked = sorted(scores, key=lambda chart: -scores[chart])
     rows: list[Panel | Text] = [_overlay(lines, *chart) for chart in ranked[:MOST_OVERLAYS]]
     if others := ranked[MOST_OVERLAYS:]:
         remark = "with smaller differences; use stream= to see them"
         rows.append(Text(count_text(len(others), "more chart"), remark))
+    in_all = {name: pairs[0] for name, pairs in streams.items() if len(pairs) == len(runs.every)}
     for plot in plots:
-        same = [pairs[0] for name, pairs in streams.items() if (name, plot) not in scores]
+        same = [pair for name, pair in in_all.items() if (name, plot) not in scores]
         rows += [_alike(lines, same, plot)] if same else []
     return rows
 
@@ -118,6 +118,7 @@ def _alike(lines: Lines, pairs: Pairs, plot: Plot) -> Panel:
 
 def _overlay(lines: Lines, name: str, plot: Plot) -> Panel:
     pairs, colour = lines.runs.by_name(STREAM)[name], lines.names.colour(name)
+    labels = (lines.label(run) for run, _ in pairs)
     curves = lines.overlaid(pairs, plot, palette.BLACK if colour == palette.GREY else colour)
     return Panel(
         f"{lines.names.label(name)} {_title(lines.runs, plot)}",
@@ -126,6 +127,7 @@ def _overlay(lines: Lines, name: str, plot: Plot) -> Panel:
         limits=limits_of(pairs, plot),
         floor=plot.floor,
         height=_OVERLAY_HEIGHT,
+        remark=f"only in {first_few(labels, 2)}" if len(pairs) < len(lines.runs.every) else "",
     )
 
 

@@ -69,7 +69,7 @@ def seats_of(chart: Chart, lanes: Sequence[Lane], pixels: float) -> list[Seat]:
     return seats
 
 
-def bands_of(chart: Chart) -> Sequence[tuple[Value, Value]]:
+def shaded_periods(chart: Chart) -> Sequence[tuple[Value, Value]]:
     """Return the periods that are shaded through all panels."""
     spans = {span for lane in chart.lanes for span in lane.spans if span[0] != span[1]}
     if len(spans) <= _MANY_BANDS:
@@ -95,7 +95,7 @@ def with_ruler_drawn(chart: Chart) -> Chart:
     seats = seats_of(chart, lanes, _NARROWEST)
     rows = max((seat.row + 1 for seat in seats), default=0)
     lowest = 24 if chart.panels[0].heading else 6
-    guides: list[Guide] = [period(*span, BAND, panel=None) for span in bands_of(chart)]
+    guides: list[Guide] = [period(*span, BAND, panel=None) for span in shaded_periods(chart)]
     for at, colour in moments_of(chart):
         guides.append(Rule(Position(at, Share(0)), Position(at, Share(1)), colour, panel=None))
     for lane, seat in zip(lanes, seats, strict=True):

@@ -13,14 +13,14 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from foundation_lab.charts.drawing.captions import LINE, height_of
 from foundation_lab.charts.drawing.labels import split_at_difference
-from foundation_lab.charts.drawing.marks import Bars, Box, Label, Points, Share
+from foundation_lab.charts.drawing.marks import Bars, Box, Label, Points
 from foundation_lab.charts.drawing.scales import Tick
-from foundation_lab.charts.drawing.texts import some_names, text_height, text_width
+from foundation_lab.charts.drawing.texts import some_names, text_width
 from foundation_lab.charts.page import surroundings
 from foundation_lab.charts.page.rulers import Ruler
 from foundation_lab.charts.page.surroundings import Period
 from foundation_lab.charts.page.tooltips import WIDTH, Lists, packed, tracks_of
-from foundation_lab.charts.palette import ALERT_COLOUR, GRID, RED, RESOLVED_COLOUR
+from foundation_lab.charts.palette import ALERT_COLOUR, GRID, RESOLVED_COLOUR
 from foundation_lab.charts.svg import elements
 from foundation_lab.charts.svg.coordinates import plots_of
 from foundation_lab.charts.svg.elements import PICTURE_WIDTH, safe
@@ -87,8 +87,7 @@ class _Cell(NamedTuple):
 
     Attributes:
         y: Its vertical axis, or that of the first panel in its row if it shares that one's names.
-        guides: Those within the panel.
-        margins: The labels beside it, by the side.
+        guides: Those of the panel.
         height: In pixels.
         width: The pixels of a drawing, such as a graph, which keeps its shape as it shrinks.
     """
@@ -97,7 +96,6 @@ class _Cell(NamedTuple):
     plot: Plot
     y: Ruler
     guides: Sequence[Guide]
-    margins: dict[str, list[Label]]
     height: int
     width: int | None
 
@@ -108,8 +106,6 @@ class _Cell(NamedTuple):
     @property
     def ticks(self) -> Sequence[Tick]:
         """The labels on its left."""
-        if left := self.margins["left"]:
-            return [Tick(share_of(each.at.y, self.plot.y), each.text) for each in left]
         if not (self.panel.y.is_labelled or self.is_sharing):
             return []
         return self.y.ticks(min(_TICKS, max(self.height // _BETWEEN_TICKS, 2)))
@@ -175,35 +171,13 @@ def _rows(chart: Chart) -> list[list[_Cell]]:
         if panel.form == "plain" and panel.x.time and not y.has_names:  # a page has many of these
             height = min(height, _HIGHEST_IN_STACK if chart.panels[1:] else _HIGHEST_OVER_TIME)
             height = max(height, height_of(panel.captions) - LINE)
-        guides: list[Guide] = []
-        margins: dict[str, list[Label]] = {"left": [], "right": [], "top": []}
-        for guide in (each for each in chart.guides if _belongs_to(each, number)):
-            if isinstance(guide, Label) and (side := _margin_of(guide, panel)):
-                margins[side].append(guide)
-            else:
-                guides.append(guide)
+        guides = [guide for guide in chart.guides if _belongs_to(guide, number)]
         width = None
         if chart.width and not (chart.panels[1:] or panel.x.is_visible or panel.y.is_visible):
             across, down = (abs(each.number_at(1) - each.number_at(0)) for each in (plot.x, plot.y))
             width = round(min(chart.width, height * across / down))
-        row.append(_Cell(panel, plot, y, guides, margins, height, width))
+        row.append(_Cell(panel, plot, y, guides, height, width))
     return [rows[place] for place in sorted(rows)]
-
-
-def _margin_of(label: Label, panel: Panel) -> str:
-    """Return the side on which a label names a row or column from outside the panel, if it does.
-
-    A picture has margins of a fixed size for these. A page must make room for them itself.
-    """
-    x, y, right, up = label.at
-    if panel.y.has_names and not isinstance(y, Share):
-        if x == Share(0) and right < 0:
-            return "left"
-        if x == Share(1) and right > 0:
-            return "right"
-    if panel.x.has_names and not isinstance(x, Share) and y == Share(1) and up > 0:
-        return "top"
-    return ""
 
 
 def _belongs_to(guide: Guide, panel: int) -> bool:
@@ -243,30 +217,20 @@ def _cell(cell: _Cell, columns: int) -> str:
     content = f'<svg class="marks"{box}>{marks}</svg>'
     content += f"<svg{box}>{remarks}</svg>" if remarks else ""
     above = f"<small>{_title(panel)}</small>" if heading else ""
-    if top := cell.margins["top"]:
-        above += _names([Tick(share_of(each.at.x, cell.plot.x), each.text) for each in top])
-    room = f' style="padding-bottom:{_room_above(cell)}px"' if _room_above(cell) else ""
     about = [caption.text for caption in panel.captions] if panel.is_strip else []
     label = ", ".join([*heading.splitlines(), *about]) or "chart"
     style = "cell" + " bare" * (not panel.x.is_visible) + " sharing" * cell.is_sharing
     return (
-        f'<div class="{style}"><div class="above"{room}>{above}</div>'
+        f'<div class="{style}"><div class="above">{above}</div>'
         f"{surroundings.captions(panel, cell.plot.y, cell.height)}"
         f'<div class="panel" tabindex="0" role="group" aria-label="{safe(label)}" '
-        f'style="{size}">{_y_axis(cell)}{_results(cell)}'
+        f'style="{size}">{_y_axis(cell)}'
         f'<div class="zoom"><div>{content}</div></div></div>{_x_axis(cell, columns)}</div>'
     )
 
 
 def _in_lines(text: str) -> str:
     return "<br/>".join(map(safe, text.splitlines()))
-
-
-def _room_above(cell: _Cell) -> int:
-    """Return the pixels for the labels that stand on the upper edge of a panel."""
-    labels = (each for each in cell.guides if isinstance(each, Label) and each.edge == "bottom")
-    tops = (each.at.up + text_height(each.text) for each in labels if each.at.y == Share(1))
-    return round(max(tops, default=0))
 
 
 def _heading(panel: Panel) -> str:
@@ -287,14 +251,14 @@ def _title(panel: Panel) -> str:
 
 
 def _y_axis(cell: _Cell) -> str:
-    ticks, indents = cell.ticks, _indents(cell)
+    ticks = cell.ticks
     texts = [_in_lines(tick.text) for tick in ticks]
     if cell.y.has_names:  # where room is short, the start of a name gives way before its end
         texts = [_name(*parts) for parts in split_at_difference([tick.text for tick in ticks])]
-    labels = ""
-    for n, (tick, text) in enumerate(zip(ticks, texts, strict=True)):
-        indent = f";left:min({indents[n]:g}px,{indents[n] / 3:.0f}%)" if indents else ""
-        labels += f'<span style="bottom:{100 * tick.share:z.4g}%{indent}">{text}</span>'
+    labels = "".join(
+        f'<span style="bottom:{100 * tick.share:z.4g}%">{text}</span>'
+        for tick, text in zip(ticks, texts, strict=True)
+    )
     return f'<div class="scale">{labels}</div>'
 
 
@@ -303,23 +267,6 @@ def _name(start: str, end: str) -> str:
     if not end or len(start) < _SHORTEST_CUT or "\n" in start + end:
         return f"<s>{_in_lines(start + end)}</s>"
     return f"<s>{safe(start)}</s><u>{safe(end)}</u>"
-
-
-def _indents(cell: _Cell) -> list[float]:
-    """Return the pixels by which each label in the left margin is indented."""
-    offsets = [label.at.right for label in cell.margins["left"]]
-    least = min(offsets, default=0)
-    return [offset - least for offset in offsets]
-
-
-def _results(cell: _Cell) -> str:
-    """Return the labels in the right margin."""
-    labels = ""
-    for label in cell.margins["right"]:
-        bottom = 100 * share_of(label.at.y, cell.plot.y)
-        style = ' class="failed"' if label.colour == RED else ""
-        labels += f'<span{style} style="bottom:{bottom:z.4g}%">{safe(label.text)}</span>'
-    return labels and f'<div class="scale results">{labels}</div>'
 
 
 def _has_x_axis(panel: Panel, columns: int) -> bool:
@@ -384,11 +331,10 @@ def _sizes(rows: Sequence[Sequence[_Cell]]) -> str:
         widest = max((text_width(text, _TEXT) for text in texts), default=0)
         widest *= _USUAL_TEXT if cell.panel.is_strip else 1
         if cell.y.has_names:
-            names = max(names, widest + max(_indents(cell), default=0))
+            names = max(names, widest)
         else:
             numbers = max(numbers, widest)
-        results = (text_width(label.text, _TEXT) for label in cell.margins["right"])
-        overhang = max([overhang, *results, *_overhangs(cell.plot)])
+        overhang = max([overhang, *_overhangs(cell.plot)])
     sizes = {
         "numbers": max(numbers + _BESIDE_LABELS, _LEFT_COLUMN * (len(rows[0]) == 1)),
         "names": _USUAL_TEXT * names + _BESIDE_LABELS if names else 0,
@@ -415,9 +361,8 @@ def _height(row: Sequence[_Cell], columns: int) -> int:
     def of(cell: _Cell) -> int:
         panel = cell.panel
         lines = 0 if panel.is_strip else _lines(_heading(panel), PICTURE_WIDTH / columns)
-        lines += 3 * bool(cell.margins["top"])
         around = _AROUND[panel.form] if lines or panel.is_strip else _AROUND[panel.form] // 2
-        height = cell.height + _NAME * lines + _room_above(cell) + around
+        height = cell.height + _NAME * lines + around
         if not _has_x_axis(panel, columns):
             return height
         return height + _AXIS + LINE * bool(_x_title(panel))

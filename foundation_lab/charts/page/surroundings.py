@@ -6,7 +6,7 @@ import re
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from foundation_lab.charts.drawing.captions import LINE, height_of, spots_of
-from foundation_lab.charts.drawing.ruler import LANE_HEIGHT, bands_of, moments_of, seats_of
+from foundation_lab.charts.drawing.ruler import LANE_HEIGHT, moments_of, seats_of, shaded_periods
 from foundation_lab.charts.palette import RED, variable
 from foundation_lab.charts.svg import elements
 from foundation_lab.charts.svg.elements import safe
@@ -45,7 +45,7 @@ def periods_of(chart: Chart, x: Scale) -> list[Period]:
 def bands(chart: Chart, x: Scale) -> str:
     """Return one layer behind all panels, so that a band has no gaps between them."""
     shaded = "".join(
-        _stripe(x.share(start), x.share(end), "band") for start, end in bands_of(chart)
+        _stripe(x.share(start), x.share(end), "band") for start, end in shaded_periods(chart)
     )
     lines = "".join(_stripe(*period[:2], style) for style, period in _alerts(chart, x))
     for at, colour in moments_of(chart):

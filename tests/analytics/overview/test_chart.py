@@ -269,6 +269,13 @@ def test_two_runs_overlay_what_differs_with_the_first_as_a_grey_area():
     assert " → " in shown["db1 busy"].captions[1]
 
 
+def test_a_stream_of_only_one_run_says_so_and_is_not_called_the_same():
+    shown = rows(lab.overview({"before": shop_run(count=1), "after": shop_run()}))
+    assert shown["web1 load"].panel.remark == "only in after"
+    assert "web1 error rate" not in shown
+    assert "web0 error rate" in shown
+
+
 def test_many_differences_keep_the_largest_and_count_the_others():
     after = lab.run(shop(count=8, slow=[5], factor=9, seed=2), until=6)
     shown = rows(lab.overview({"before": shop_run(count=8), "after": after}))

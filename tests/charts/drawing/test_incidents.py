@@ -10,7 +10,7 @@ from foundation_lab import lab
 from foundation_lab.charts.drawing.chart import Axis, Chart, Lane, Panel
 from foundation_lab.charts.drawing.incidents import lanes_of, lanes_of_runs, with_periods
 from foundation_lab.charts.drawing.marks import Box, Label, Rule
-from foundation_lab.charts.drawing.ruler import bands_of, seats_of, with_ruler_drawn
+from foundation_lab.charts.drawing.ruler import seats_of, shaded_periods, with_ruler_drawn
 from foundation_lab.charts.drawing.timeline import Timeline
 from foundation_lab.charts.shapes.curves import Curve, Panel as Curves
 from foundation_lab.charts.shapes.lines import lines
@@ -72,7 +72,7 @@ def test_a_lane_of_only_some_runs_names_them():
 
 def test_very_many_bands_that_overlap_become_one():
     lanes = [Lane("", "", ((n, n + 2),)) for n in range(70)]
-    assert list(bands_of(chart_with(*lanes))) == [(0, 71)]
+    assert list(shaded_periods(chart_with(*lanes))) == [(0, 71)]
 
 
 def test_further_periods_are_placed_on_an_axis_of_dates():

@@ -20,7 +20,7 @@ def stack(count):
     return Chart(title="", panels=panels, marks=marks, height=140 * (count + 1))
 
 
-@pytest.mark.parametrize(("panels", "zoom"), [(5, []), (7, ["0.72"])])
+@pytest.mark.parametrize(("panels", "zoom"), [(4, []), (7, ["0.70"])])
 def test_only_a_chart_that_is_taller_than_a_page_shrinks(panels, zoom):
     assert re.findall(r"--fit:([\d.]+)", graphic_of(stack(panels)).body) == zoom
 
