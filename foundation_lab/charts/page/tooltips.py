@@ -36,6 +36,9 @@ _MOST_STOPS: Final = 200
 _MOST_LISTED: Final = 8
 """The dots or bars of a row that one tooltip lists together."""
 
+_MOST_THIN: Final = 20
+"""Of more thin lines, a tooltip lists the highest, so that it fits on the screen."""
+
 _DIGITS: Final = 9
 """Shares are rounded to this many decimals, so that equal positions compare equal."""
 
@@ -147,7 +150,8 @@ def _text(mark: Mark, n: int, values: Sequence[float], ruler: Ruler, *known: str
     """Return the words on a point, given its value and perhaps the ends of its interval."""
     text = mark.texts[n] if len(mark.texts) else ""
     if mark.shows_values and ruler.scale.axis.is_visible and math.isfinite(values[0]):
-        value, *ends = [ruler.amount(each, mark.unit) for each in values]
+        value = ruler.amount(values[0], mark.unit)
+        ends = [value if end == values[0] else ruler.amount(end, mark.unit) for end in values[1:]]
         if len(set(ends)) > 1 and all(map(math.isfinite, values)):
             value = f"{value} [{', '.join(ends)}]"
         if isinstance(mark, Line):  # its text is a remark on the value, and a dot's is a name
@@ -186,6 +190,10 @@ class _Curve(NamedTuple):
     ruler: Ruler
 
     @property
+    def is_thin(self) -> bool:
+        return isinstance(self.mark, Line) and self.mark.width <= 1
+
+    @property
     def has_stretches(self) -> bool:
         return bool((self.right > self.left).any())
 
@@ -212,19 +220,28 @@ def _curve(placed: Placed, x: Ruler, y: Ruler) -> _Curve:
 def _joint_track(curves: Sequence[_Curve], x: Ruler) -> Track:
     if not curves:
         return Track([], [])
+    if len(curves) > _MOST_LISTED:  # the lines that stand out are drawn last, but read first
+        curves = sorted(curves, key=lambda curve: curve.is_thin)
     lefts, rights = _stops_of(curves, x)
     found = [curve.points_at((lefts + rights) / 2) for curve in curves]
     heights = [curve.ruler.scale.shares(curve.values[0]) for curve in curves]
+    thin = {line for line, curve in enumerate(curves) if curve.is_thin}
     stops = []
     for left, right, *points in zip(lefts.tolist(), rights.tolist(), *found, strict=True):
         heading, texts, offers = x.place(left, right), [""] * len(curves), []
-        for line, ((mark, *_, values, ruler), n) in enumerate(zip(curves, points, strict=True)):
-            if n is not None:
+        present = {line: n for line, n in enumerate(points) if n is not None}
+        ranks = ((heights[line][n], line) for line, n in present.items() if line in thin)
+        lower = {line for _, line in sorted(rank for rank in ranks if rank[0] >= 0)[:-_MOST_THIN]}
+        for line, n in present.items():
+            if line not in lower:
+                mark, *_, values, ruler = curves[line]
                 known = mark.name, heading, mark.name
                 texts[line] = _text(mark, n, values[:, n].tolist(), ruler, *known)
                 offers += _offers(mark.requests, n, float(heights[line][n]), line)
+        if len(thin) > _MOST_THIN:
+            texts.append(f"and {len(lower):,} lower" if lower else "")
         stops.append(Stop(left, right, None, heading, texts, offers))
-    return Track([curve.mark.name for curve in curves], stops)
+    return Track([curve.mark.name for curve in curves] + [""] * (len(thin) > _MOST_THIN), stops)
 
 
 def _stops_of(curves: Sequence[_Curve], x: Ruler) -> tuple[Numbers, Numbers]:

@@ -367,6 +367,19 @@ def test_of_many_streams_the_slowest_has_a_colour_and_all_lead_to_their_requests
     assert own.select("client", own["start"] // 3).rows() == [("web3", 0), ("web3", 1)]
 
 
+def test_a_tooltip_lists_the_coloured_stream_first_and_only_the_highest_of_very_many():
+    found = lab.overview(shop_run(count=30, slow=[7], factor=9), window=6)
+    headings = [panel.heading for panel in found._chart().panels if not panel.is_text]
+    data = found._graphic().data
+    (track,) = data["tracks"][headings.index("Load")]
+    lines = {name: text for name, at in track["lines"] if (text := data["lists"][at][0])}
+    assert (next(iter(lines)), len(lines), lines[""]) == ("web7", 22, "and 9 lower")
+    loads = {name: values(found, name, "arrivals")[0] for name in found.frame["stream"]}
+    del loads["web7"]
+    listed = [load for name, load in loads.items() if name in lines]
+    assert min(listed) >= max(load for name, load in loads.items() if name not in lines)
+
+
 def test_of_many_resources_only_the_longest_waits_have_a_strip():
     shown = rows(lab.overview(lab.run(shop(count=MOST_ROWS + 3, slow=[25], factor=30), until=2)))
     strips = [name for name, row in shown.items() if row.panel.is_strip]
