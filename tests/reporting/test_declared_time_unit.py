@@ -102,7 +102,7 @@ def test_axes_are_in_hours_and_per_hour() -> None:
     rates = series.filter(series=series.filter(measure="rate")["series"][0])
     figure = lab.plot(analytics.time_series(run_in("minutes"), "2h"))
     assert list(figure.select_xaxes())[-1].title.text.startswith("time (h)")
-    assert figure.layout.yaxis.title.text.endswith("per hour")
+    assert figure.layout.yaxis.ticksuffix == "/h"
     assert np.allclose(figure.data[0].x[:3], [1, 3, 5])
     assert np.allclose(figure.data[0].y[:3], rates["value"][:3] * 3600)
     assert charts.utilisation(run_in("seconds")).layout.xaxis3.range == (0, 10)

@@ -85,8 +85,8 @@ def test_lines_over_time_stop_where_outcomes_are_unknown(run):
     curves = lab.percentiles(run, stream="web", window=20)._plot.curves
     (errors,) = (curve for curve in curves if curve.metric == "error_rate")
     assert np.isnan(errors.values).tolist() == [False, False, True]
-    traces = lab.overview(run, stream="web", window=20).plot().data
-    (tail,) = (trace for trace in traces if trace.name == "p99")
+    figure = lab.overview(run, stream="web", window=20).plot()
+    (tail,) = figure.select_traces({"name": "web"}, row=2)  # below the error rate
     assert np.array(tail.x)[~np.isnan(np.array(tail.y, dtype=float))].max() == 40
 
 
