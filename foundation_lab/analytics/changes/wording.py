@@ -194,7 +194,8 @@ def footer(found: Overview) -> list[str]:
     return [
         *(row.thresholds.scope for row in found.rows[:1]),
         "tests of changes are paired by seed" * found.has_seeds,
-        "latency and throughput exclude failures" * has_failures,
+        phrases.LATENCY_EXCLUDES_FAILURES * has_failures,
+        "throughput counts only successes" * has_failures,
         *phrases.on_durations(Label((row.name,), quantity=row.quantity) for row in found.rows),
         "times are in the model's unit" * found.write.in_model_time,
     ]
