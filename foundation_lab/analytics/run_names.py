@@ -53,7 +53,7 @@ def facts_of(run: Events) -> list[str]:
         about.append(count_text(faults, "fault") if faults else "no faults")
         about += overview.fault_changes_text(facts)
     else:
-        about = [run.clock.period(*run.horizon, date=True), overview.sample_text(facts) or ""]
+        about = [_period(run), overview.sample_text(facts) or ""]
     if facts.status != "complete":
         about.append(facts.status)
     return about
@@ -67,6 +67,15 @@ def simulated(run: Events) -> str:
     if write.clock.start:
         return f"{write.clock.period(start, end, date=True)} simulated"
     return f"{write.span(start, end) if start else write.time(end)} simulated"
+
+
+def _period(run: Events) -> str:
+    """Return the period; of an import, the line with which `foundation-lab import` states it."""
+    facts = run.facts
+    totals = next((note for note in facts.notes if note not in facts.doubts), "")
+    if facts.files and totals[:1].isdigit():  # an excerpt has no totals
+        return totals
+    return run.clock.period(*run.horizon, date=True)
 
 
 def names_in(*runs: Events, with_resources: bool = True) -> Names:

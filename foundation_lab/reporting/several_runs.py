@@ -17,7 +17,7 @@ from foundation_lab.analytics.objectives.display import card_of as objectives_ca
 from foundation_lab.analytics.objectives.table import ObjectiveTable, Setting
 from foundation_lab.analytics.overview.api import overview_of_runs
 from foundation_lab.analytics.runs import RUN, key_column, require_runs
-from foundation_lab.documents.blocks import Figure, Paragraph, Role, Section
+from foundation_lab.documents.blocks import Figure, Section
 from foundation_lab.documents.card import Card
 from foundation_lab.documents.cells import Strong, Worded
 from foundation_lab.documents.files import Document
@@ -56,7 +56,7 @@ def side_by_side(given: Mapping[Any, Any]) -> Document:
     changes, compared, obstacles = _comparison(runs)
     objectives, all_met = _objectives(recordings)
 
-    cautions = [*obstacles, *objectives.cautions, *metrics._card.cautions]
+    cautions = [*obstacles, *objectives.cautions]
     if changes is None:
         answer = _uncompared(runs, metrics, overview, objectives, cautions)
     else:
@@ -66,7 +66,7 @@ def side_by_side(given: Mapping[Any, Any]) -> Document:
     is_trouble = not all_met or bool(changes and (changes.regressions or changes.undecided))
     sections = [
         Section("", answer, anchor="answer", tone="bad" if is_trouble else "neutral"),
-        Section("", [*_whole_runs(metrics, list(runs)), _objectives_sheet(recordings)]),
+        Section("", [_whole_runs(metrics, list(runs)), _objectives_sheet(recordings)]),
         Section("Runs", _origins(recordings)),
     ]
     title = system_of(runs.values()) or f"Runs: {first_few(runs, _NAMED_IN_TITLE)}"
@@ -121,15 +121,15 @@ def _uncompared(
     """Return the answer on a single run, or on runs that have nothing in common."""
     card = metrics._card
     headline, *details = filter(None, [objectives.headline, card.headline])
-    card = Card(headline, objectives.table, (), cautions, details, context=card.context)
+    card = replace(card, headline=headline, details=details, table=objectives.table)
     chart = partial(_chart, runs, metrics) if overview is None else overview._chart
-    return card.blocks(Figure(chart))
+    return replace(card, cautions=[*card.cautions, *cautions]).blocks(Figure(chart))
 
 
-def _whole_runs(metrics: Analysis, names: list[Any]) -> list[Block]:
+def _whole_runs(metrics: Analysis, names: list[Any]) -> Table:
     """Return the percentiles, with the runs of each stream adjacent and in their own order."""
-    card, frame = metrics._card, metrics.frame
-    keys = [each.name for each in card.table.columns if each.unit == TEXT and each.name != RUN]
+    table, frame = metrics._card.table, metrics.frame
+    keys = [each.name for each in table.columns if each.unit == TEXT and each.name != RUN]
     streams: dict[tuple[Any, ...], list[int]] = {}
     for place, row in enumerate(frame.iter_rows(named=True)):
         streams.setdefault(tuple(row[key] for key in keys), []).append(place)
@@ -138,8 +138,7 @@ def _whole_runs(metrics: Analysis, names: list[Any]) -> list[Block]:
         for places in streams.values()
         for place in sorted(places, key=lambda place: names.index(frame[RUN][place]))
     ]
-    table = replace(card.table, title="Whole runs", excerpt=order[:MOST_ROWS], notes=card.findings)
-    return [table, Paragraph(card.footer, Role.METHOD)]
+    return replace(table, title="Whole runs", excerpt=order[:MOST_ROWS])
 
 
 def _chart(runs: Mapping[Any, Any], metrics: Analysis) -> Chart:

@@ -1,4 +1,5 @@
 import json
+import re
 from typing import Any
 
 import pytest
@@ -32,10 +33,12 @@ def test_run_prints_its_headline_first_and_fits_100_columns(keep, headline, tmp_
     done = command("run", "library_outage", "--keep", keep, "--no-report", "--out", tmp_path / "r")
     *lines, _path = done.stdout.splitlines()
 
-    assert lines[0].startswith(headline)
+    assert lines[0].startswith("`library_outage` · seed")
+    assert lines[1].startswith(headline)
     assert [line for line in lines if len(line) > 100 or line.endswith(" ")] == []
+    squeezed = [re.sub(r"% +0 ", "% ", line) for line in lines]  # nothing is in flight
     totals = ["readers", "2,977", "14", "%", "8.53/s", "58.1", "ms", "238", "ms", "330", "ms"]
-    assert totals in [line.split()[: len(totals)] for line in lines]
+    assert totals in [line.split()[: len(totals)] for line in squeezed]
 
 
 def test_crashed_service_is_shown_as_down() -> None:

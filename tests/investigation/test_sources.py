@@ -196,7 +196,8 @@ def test_report_and_chart_show_the_clues(tmp_path):
     path = metrics(tmp_path, "cpu_percent", {"cart": (450, 98)})
     recording = formats.read(log(tmp_path, failing), path)
     evidence = Evidence(recording)
-    cause, clue, *_ = answer(evidence).card.findings
+    card = answer(evidence).card
+    cause, clue = card.details[0], card.findings[0]
     assert cause.startswith("The cause is probably cart: cpu_percent of cart was 98")
     assert clue.startswith("Clue: new error in cart")
     bars = {

@@ -1,5 +1,7 @@
 """The tables of a summary are frames of the run, and agree with its events."""
 
+import re
+
 import msgspec
 import numpy as np
 import polars as pl
@@ -19,6 +21,7 @@ from foundation_lab import (
 from foundation_lab.reporting import summarise
 from foundation_lab.reporting.run_report import cell
 from tests.food_delivery import food_delivery
+from tests.reporting.pages import Page
 
 PAYMENTS_FAIL, CY_IS_DOWN = (30, 50), (70, 100)
 
@@ -139,7 +142,8 @@ def test_frames_show_their_units():
 
 
 def test_no_table_hides_a_single_row():
-    page = food_delivery()._repr_html_().partition("<details>")[0]
+    page = re.sub(r"(?s)<(script|style).*?</\1>", "", food_delivery()._repr_html_())
+    page = page.partition("<details>")[0]
     assert (page.count(">api-"), "rows" in page) == (6, False)
 
 
@@ -175,7 +179,7 @@ def overloaded_mailer():
 def test_backlog_counts_a_redelivered_message_once():
     run = lab.run(overloaded_mailer, until=40)
     published = len(run.frame(Queue.Published))
-    assert f" of {published} <code>outbox</code> messages were still waiting" in run._repr_html_()
+    assert f" of {published} outbox messages were still waiting" in Page(run._repr_html_()).text
 
 
 def test_cell_does_not_repeat_a_long_scenario(monkeypatch):
@@ -197,6 +201,6 @@ def test_cell_folds_the_tables_and_names_their_frames():
     page = food_delivery()._repr_html_()
 
     for frame in ("periods", "errors", "retries", "breakers", "queues", "frame(&#x27;balancers"):
-        assert f"<code>run.{frame}" in page
+        assert f">run.{frame}" in page
     assert ">CircuitOpen<" in page
     assert ">70 s<" in page

@@ -4,7 +4,7 @@ import polars as pl
 import pytest
 from bs4 import BeautifulSoup
 
-from foundation_lab import Pause, lab
+from foundation_lab import lab
 from foundation_lab.prose import plain
 from tests.lab.inputs import application, car_wash, request_log
 from tests.reporting.pages import ATTACK, rendered, table_rows
@@ -68,14 +68,6 @@ def test_a_run_that_cannot_be_compared_does_not_hide_the_changes_of_another(tmp_
     page = page_of({"old": requests, "votes": votes, "new": run(0.4).requests}, tmp_path)
     assert "from 100 ms to 400 ms" in page.select_one(".verdict").text
     assert "votes was not compared with old" in page.select_one(".caution").text
-
-
-def test_the_cautions_on_each_runs_figures_are_not_folded_away(tmp_path):
-    runs = {"old": run(), "hung": lab.replay(run(), inject=[Pause(service="till", start=10)])}
-    shown = page_of(runs, tmp_path).select_one("#answer").text
-    cautions = lab.percentiles(runs).cautions
-    assert any("stuck" in each.lower() for each in cautions)
-    assert all(plain(each).partition(";")[0].rstrip(".") in shown for each in cautions)
 
 
 def test_the_appendix_can_be_left_out(tmp_path):

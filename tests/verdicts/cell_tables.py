@@ -81,6 +81,9 @@ def _check_budget(row, least, most):
 
 
 def stream_row(scene, row):
+    if row["stream"] == "leaderless":  # no event has such a period; see test_leaderless.py
+        row.clear()
+        return
     tally = Tally.of(scene.run, *scene.stream(row["stream"]))
     if isinstance(row["error rate"], str):  # `objective_row` checks the limit and its verdict
         row["error rate"] = _value(re.split(" ?[✓✗]", row["error rate"])[0])

@@ -194,8 +194,7 @@ def footer(found: Overview) -> list[str]:
     return [
         *(row.thresholds.scope for row in found.rows[:1]),
         "tests of changes are paired by seed" * found.has_seeds,
-        phrases.LATENCY_EXCLUDES_FAILURES * has_failures,
-        "throughput counts only successes" * has_failures,
+        "latency and throughput exclude failures" * has_failures,
         *phrases.on_durations(Label((row.name,), quantity=row.quantity) for row in found.rows),
         "times are in the model's unit" * found.write.in_model_time,
     ]

@@ -7,7 +7,6 @@ from typing import TYPE_CHECKING, Any
 
 from foundation_lab.analytics.explore.wording.phrases import on_durations, with_variant
 from foundation_lab.analytics.overview.figures import figures_of
-from foundation_lab.analytics.overview.kinds import STREAM
 from foundation_lab.analytics.overview.tables import of_streams
 from foundation_lab.analytics.overview.wording import verdict_on
 from foundation_lab.prose import Note
@@ -38,7 +37,6 @@ def card_of(runs: Runs, survey: Survey[Any], objectives: Card | None) -> Card:
 
 
 def _method(runs: Runs) -> Iterator[str]:
-    tracks = [track for _, track in runs.rows(STREAM)]
     yield from on_durations(runs.labels)
     has_outcomes = any(label.has_outcomes for label in runs.labels)
     if any(label.quantity in OBSERVED.values() for label in runs.labels):
@@ -47,8 +45,6 @@ def _method(runs: Runs) -> Iterator[str]:
         )
     if runs.is_sweep:
         yield "seeds are pooled, so counts are sums"
-    if any(each.in_time is not None for track in tracks for each in track.limits):
-        yield "the column “succeeded” is a share of all work, including failures"
     if runs.lanes and not (runs.is_sweep or runs.for_report):
         yield Note("", "`lab.impact` measures what each fault caused")
     if runs.are_several:

@@ -13,7 +13,7 @@ from foundation_lab.charts.drawing.incidents import period_text
 from foundation_lab.documents.blocks import Section
 from foundation_lab.documents.cells import Cell, Changed, Phrase, Remarked, Strong, Worded
 from foundation_lab.documents.table import Column, Table
-from foundation_lab.prose import plain
+from foundation_lab.prose import code, plain
 from foundation_lab.units.formatting import first_few
 from foundation_lab.units.values import (
     COUNT,
@@ -48,15 +48,23 @@ _MOST_LISTED: Final = 6
 
 def of_streams(runs: Runs) -> Table:
     """Return the metrics of each stream, and the share that met each of its latency limits."""
-    shares = [_in_time(run, track) for run, track in runs.rows(STREAM)]
+    pairs = runs.rows(STREAM)
     columns = {column.name: column for column in _totals(runs, STREAM)}
     failed, in_flight = columns.pop("failed"), columns.pop("in_flight")
     # Seven columns fit a phone, and the error rate stands for the failures.
     count, error_rate, *others = columns.values()
-    shown = [count, replace(failed, is_displayed=False), error_rate, in_flight, *others]
+    every = [count, replace(failed, is_displayed=False), error_rate, in_flight, *others]
+    shares, notes = [_in_time(*pair) for pair in pairs], []
     if any(shares):
-        shown.append(Column("succeeded", shares, TEXT))
-    return replace(_of_tracks(runs, STREAM, shown, "overview"), title=_title(runs))
+        every.append(Column("succeeded", shares, TEXT, is_displayed=False))
+        texts = (
+            code(track.name) + f" in {code(run.label)}" * runs.are_several + f" {share}"
+            for (run, track), share in zip(pairs, shares, strict=True)
+            if share
+        )
+        notes.append(f"share of all work that succeeded in time: {'; '.join(texts)}")
+    title = "Selected period" if runs.is_excerpt else "Whole run"
+    return replace(_of_tracks(runs, STREAM, every, "overview"), title=title, notes=notes)
 
 
 def other_objectives(runs: Runs) -> Table:
@@ -82,10 +90,6 @@ def details(runs: Runs) -> list[Section]:
         "Processes": _processes(runs),
     }
     return [Section(title, [table]) for title, table in tables.items() if len(table)]
-
-
-def _title(runs: Runs) -> str:
-    return "Selected period" if runs.is_excerpt else "Whole run"
 
 
 def _table(

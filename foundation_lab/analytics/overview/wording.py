@@ -125,7 +125,7 @@ def _peaks(runs: Runs) -> str:
 
 def _during_faults(run: Run, peak: facts.Peak) -> str:
     """Return the faults at the time of a peak, and the p99 before the run's first fault."""
-    names = [lane.name for lane in facts.faults_during(run, peak)]
+    names = [lane.what for lane in facts.faults_during(run, peak)]
     if not names:
         return ""
     text = f" during {joined(names) if len(names) <= _MOST_NAMED else f'{len(names)} faults'}"

@@ -9,9 +9,11 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
 from foundation_lab.analytics.analyses.breakdown.selection import leading_spans
+from foundation_lab.analytics.analyses.slow_spans import has_inner_spans
 from foundation_lab.analytics.outcomes import Outcome
 from foundation_lab.analytics.overview import tables
 from foundation_lab.documents.blocks import Figure, Paragraph, Role, Section
+from foundation_lab.documents.table import Table
 from foundation_lab.experiments.explain.problem import problem_named
 from foundation_lab.reporting.findings import changes
 from foundation_lab.reporting.findings.faults import spare_reruns
@@ -77,8 +79,6 @@ def whole_run(request: Request) -> Iterator[Section]:
         return
     card = result._card
     table = card.table.head(_MOST_STREAMS) if request.medium in Medium.SCREENS else card.table
-    if request.medium is Medium.TERMINAL:
-        table = table.without({"succeeded"})  # it would not fit
     if request.run.facts.files and request.medium is not Medium.WORKBOOK:
         table = table.without({"in_flight"})  # files have only ended work
     cautions = [Paragraph([each], Role.CAUTION) for each in card.cautions]
@@ -96,7 +96,7 @@ def in_brief(request: Request) -> Iterator[Section]:
     evidence = request.evidence
     if evidence.has_streams and evidence.correlations is not None and _explains(request):
         yield _in_brief(evidence.correlations._title, evidence.correlations._card)
-    if evidence.breakdown is not None:
+    if evidence.breakdown is not None and not has_inner_spans(request.run):
         yield _in_brief(_title_of_breakdown(request), evidence.breakdown._card)
 
 
@@ -135,11 +135,25 @@ def without_news(request: Request) -> Iterator[Section]:
         yield _section(evidence.correlations, evidence.correlations._card.blocks())
 
 
+def inner_spans(request: Request) -> Iterator[Section]:
+    """Yield the stages of nested spans, since the timeline cannot show which is part of which."""
+    if has_inner_spans(request.run):
+        yield from _breakdown(request)
+
+
 def breakdown(request: Request) -> Iterator[Section]:
-    """Yield the stages of nested spans, SimPy entities, or journeys that outlast their response."""
-    if (result := request.evidence.breakdown) is not None:
-        chart = Figure(lambda: replace(result._chart(), notes=()))
-        yield Section(_title_of_breakdown(request), result._card.blocks(chart), anchor="breakdown")
+    """Yield the stages of SimPy entities, or of journeys that outlast their response."""
+    if not has_inner_spans(request.run):
+        yield from _breakdown(request)
+
+
+def _breakdown(request: Request) -> Iterator[Section]:
+    if (result := request.evidence.breakdown) is None:
+        return
+    card, chart = result._card, Figure(lambda: replace(result._chart(), notes=()))
+    folded = Section("Table", [card.table], is_folded=request.medium is Medium.PAGE)
+    blocks = replace(card, table=Table(), figures=()).blocks(chart, folded)
+    yield Section(_title_of_breakdown(request), blocks, anchor="breakdown")
 
 
 def _title_of_breakdown(request: Request) -> str:

@@ -36,6 +36,7 @@ _SECTIONS: Final = (
     Entry(figures.incident_timeline, Medium.PAGE),
     Entry(figures.busiest_resources, Medium.CELL),
     Entry(verdicts.findings, Medium.ALL),
+    Entry(analyses.inner_spans),
     Entry(analyses.with_news),
     Entry(verdicts.effects, Medium.ALL),
     Entry(verdicts.objectives, ~Medium.WORKBOOK),

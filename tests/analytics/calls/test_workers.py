@@ -101,7 +101,7 @@ def test_critical_path_follows_the_slowest_branch_and_no_background_call():
 def test_report_says_where_workers_wait():
     page = render(lab.run("slow_payments", until=40))
     assert re.search(
-        r"orders was full for .* s, \d+ % of it blocked on payments.charge",
+        r"orders was full for .* s, [\d.]+ % of it blocked on payments.charge",
         Page(page).text.replace("\xa0", " "),
     )
     assert "32/32 busy" in page

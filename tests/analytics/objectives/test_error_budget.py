@@ -72,9 +72,11 @@ def test_only_a_limit_on_bad_work_has_a_budget():
 
 def test_the_cell_and_the_terminal_open_with_the_verdicts():
     run = run_with((120.5, 30))
-    assert "118 %" in run._repr_html_().partition("</table>")[0]
+    assert "missed" in run._repr_html_().partition("caused")[0]
+    assert "118 %" in run._repr_html_()
     text = terminal.render(run, blocks_of(Request(Evidence(run), Medium.TERMINAL))).plain
-    assert "118 %" in text.partition("caused")[0]
+    assert "missed" in text.partition("caused")[0]
+    assert "118 %" in text
 
 
 @pytest.mark.parametrize(("duration", "starts"), [(30, [120.5, 40.5]), (10, [40.5, 120.5])])

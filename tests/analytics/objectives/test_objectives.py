@@ -76,7 +76,7 @@ def test_failed_requests_do_not_count_as_fast(path: Path, start: float, verdict:
 def test_run_without_a_verdict_fails_and_says_why(path: Path) -> None:
     done = command_line("run", path, "--set", outages((3.5, 200)), folder=path.parent)
     assert done.returncode == 1
-    assert re.search(r"(?s)no verdict.+only [\d.]+ % succeeded", done.stdout)
+    assert re.search(r"No verdict.+only [\d.]+ % succeeded", " ".join(done.stdout.split()))
     assert "96.5 s" in done.stdout.partition("downtime")[2]
     (page,) = path.parent.glob("runs/*/report.html")
     assert read_table(page.read_text(encoding="utf-8"), "totals")[0]["p99"] == "250 ms"

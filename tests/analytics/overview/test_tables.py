@@ -86,8 +86,9 @@ def test_each_limit_and_its_verdict_are_in_the_cell_that_it_limits():
 
 
 def test_failing_fast_does_not_count_as_succeeding_in_time():
-    (row,) = rows_of(lab.overview(kiosk_run(at_most={"web.p99": 0.5})))
-    assert (row["p99"], row["succeeded"]) == ("500 ms ✓ ≤ 500 ms", "80 % within 500 ms")
+    found = lab.overview(kiosk_run(at_most={"web.p99": 0.5}))
+    assert rows_of(found)[0]["p99"] == "500 ms ✓ ≤ 500 ms"
+    assert tables_of(found)[""].notes[0].endswith("`web` 80 % within 500 ms")
 
 
 def test_a_verdict_on_another_value_is_never_put_beside_the_shown_one():
@@ -166,7 +167,7 @@ def test_an_objective_with_its_own_period_has_a_row_and_a_line_but_no_cell():
     sim.add_objectives(at_most={"web.p99": 1}, start=15)
     found = lab.overview(lab.run(sim, until=20))
     (row,) = rows_of(found)
-    assert (row["p99"], "succeeded" in row) == ("500 ms", False)
+    assert (row["p99"], tables_of(found)[""].notes) == ("500 ms", [])
     assert [row["verdict"] for row in rows_of(found, "Other objectives")] == ["met"]
     assert [list(mark.x) for mark in found._chart().marks if mark.name == "limit"] == [[15, 20]]
 
@@ -187,7 +188,7 @@ def test_resources_count_retries_redeliveries_and_callers_who_gave_up():
     fl.Workload(sim, "cron", fl.timestamps([0, 1]), lambda: jobs.publish("job"))
     fl.Consumer(sim, "worker", jobs, fail)
     rows = rows_of(lab.overview(lab.run(sim, until=20)), "Resources")
-    counts = {row["resource"]: (row["requests"], row["left the queue"]) for row in rows}
+    counts = {row["resource"]: (row["requests"], row["gave up waiting"]) for row in rows}
     assert counts == {"db": ("4", "3"), "jobs": ("8", "0")}
 
 

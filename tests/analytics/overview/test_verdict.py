@@ -29,9 +29,8 @@ def stalls(seed=1, start=10, *, hangs=False):
 
 def test_peak_has_the_fault_of_its_time_and_the_level_before():
     headline = lab.overview(lab.run(stalls, until=20)).headline
-    assert re.fullmatch(
-        r"`web` p99 peaked at 800 ms during `db` slowdown[^`]*, up from 100 ms\. No failures\.",
-        headline,
+    assert (
+        headline == "`web` p99 peaked at 800 ms during `db` slowdown, up from 100 ms. No failures."
     )
 
 

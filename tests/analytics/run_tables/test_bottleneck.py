@@ -8,21 +8,21 @@ from foundation_lab.analytics.run_tables.waiting import among_services, evidence
 from foundation_lab.reporting import summarise
 
 
-def test_the_bottleneck_among_services_has_its_waits_and_rejections():
+def test_the_bottleneck_among_services_has_its_share_and_rejections():
     sim = fl.Simulation(1)
     db = fl.Backend(sim, "db", service_time=2, concurrency=1, queue_limit=1)
     fl.Workload(sim, "web", fl.timestamps([0, 0, 0]), db.request)
     sim.run(until=5)
-    text = among_services(sim.recording)
-    assert "waited 1 s" in text
-    assert "rejected 1 of 3" in text
+    share, rejections = among_services(sim.recording)
+    assert "`db` is 33.3 %" in share  # 2 s of waiting, and 4 s of service
+    assert "rejected 1 of 3" in rejections
 
 
 def test_rejections_of_a_bottleneck_come_with_the_time_for_which_it_was_down():
     outage = {"kind": "outage", "service": "db", "start": 2, "duration": 1}
     changes = {"faults": [outage], "services.db.concurrency": 2}
     run = lab.run("first_run", until=6, overrides=changes)
-    assert "requests and was down for 1 s" in among_services(run)
+    assert "requests and was down for 1 s" in among_services(run)[1]
 
 
 def test_services_are_listed_by_their_queues_and_then_by_their_utilisation():

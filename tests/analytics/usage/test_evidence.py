@@ -397,7 +397,7 @@ def test_rate_limiter_that_is_the_bottleneck_has_a_row_on_request(use, until, fi
     columns = "requests", "mean_queue", "mean_wait", "rejected", "withdrawn", "still_waiting"
     assert usage[columns].row(1) == pytest.approx(figures)
     assert usage["capacity", "utilisation", "mean_level"].row(1) == (None, None, None)
-    assert among_services(run).startswith("limiter (a rate limiter)")
+    assert "`limiter`" in among_services(run)[0]
     assert [row["resource"] for row in Usage.of(run).rows] == ["db"]  # the metrics of sweeps
 
 

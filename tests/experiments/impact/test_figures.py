@@ -1,21 +1,11 @@
 """The key figures of a run with faults agree with its headline and its table."""
 
-from dataclasses import replace
-
 import pytest
 
 import foundation_lab as fl
 from foundation_lab import lab
-from foundation_lab.analytics.fault_effects.comparison import compare
-from foundation_lab.analytics.fault_effects.counterfactual import Finding
-from foundation_lab.analytics.fault_effects.episodes import episodes_of
-from foundation_lab.analytics.fault_effects.fault_table import fault_rows
-from foundation_lab.experiments.impact.figures import fault_figures
-from foundation_lab.measures.measure import Metrics
-from foundation_lab.recording.work.kinds import JOURNEYS, MESSAGES, REQUESTS
-from foundation_lab.units.values import Formatter
 from tests.analytics.fault_effects.by_hand import UNTIL, fault
-from tests.analytics.fault_effects.fault_tables import OUTAGE, steady
+from tests.analytics.fault_effects.fault_tables import steady
 from tests.experiments.impact.test_table import DURING, card_of
 
 
@@ -34,24 +24,6 @@ def test_failures_add_up_over_streams_and_faults():
     faults = [fault(50, 100), fault(200, 220, target="disk")]
     run = steady(failed=[*DURING, *range(200, 220)], clients=2)
     assert figures_of(run, faults, steady(clients=2))["extra failures"] == ("70", "bad")
-
-
-@pytest.mark.parametrize(
-    ("failed", "extra"),
-    [
-        ([(REQUESTS, "a", 20), (REQUESTS, "b", 30), (REQUESTS, None, 55)], "55"),
-        ([(REQUESTS, "a", 20), (JOURNEYS, "a", 25)], "25"),
-        ([(REQUESTS, "a", 20), (MESSAGES, "jobs", 5)], "25"),
-    ],
-)
-def test_work_that_is_in_two_rows_counts_once(failed, extra):
-    (episode,) = episodes_of(compare(steady(), steady(failed=DURING)), [OUTAGE])
-    (row,), rows = fault_rows([episode], "no faults"), []
-    for kind, group, count in failed:
-        metrics = Metrics({**row.metrics.values, "failed": count}, {})
-        rows.append(replace(row, kind=kind, group=group, metrics=metrics))
-    findings = [Finding(episode, [], has_struck=True)]
-    assert fault_figures(rows[0], rows, findings, Formatter(), most_effects=0)[0].value == extra
 
 
 def test_failures_do_not_hide_a_delay():

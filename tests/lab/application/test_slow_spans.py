@@ -112,8 +112,8 @@ def test_first_screen_names_and_charts_the_inner_span(tmp_path):
     sections = dict(re.findall(r'<section id="(\w+)"(.*?)</section>', page, re.DOTALL))
     assert re.findall(r"<code[^>]*>(\w+)", sections["answer"])[:2] == ["db", "page"]
     assert "render" not in sections["answer"]
-    assert "<b>db</b>" in sections["overview"]
-    assert "render" in sections["breakdown"]
+    assert all(name in sections["breakdown"] for name in ("db", "render"))
+    assert page.index('id="breakdown"') < page.index('id="appendix"')
 
 
 def test_cost_is_linear_in_the_number_of_span_names():

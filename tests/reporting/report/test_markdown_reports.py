@@ -28,11 +28,13 @@ def test_a_run_has_its_verdicts_finding_and_tables(report):
     page = report(run(0.4), title="<b> @ops", sections={"Plan": "Add **two**."}, command="make")
     assert (page.h1.text, page.h1.code.text, page.pre.text) == ("<b> @ops", "@ops", "make\n")
     rows = table_rows(page)
-    assert rows[0][1:3] == ["400 ms", "missed"]
-    assert ["web", "198", "11"] in [row[:3] for row in rows]
+    assert ["400 ms", "missed"] in [row[1:3] for row in rows]
+    assert ["web", "198", "5.56 %"] in [[*row[:2], row[2][:6]] for row in rows if row[2:]]
     assert ["till", "backend", "50"] in [row[:3] for row in rows]
     bold = {each.text for each in page.select("strong")}
-    assert {"two", plain(lab.impact(run(0.4)).headline)} <= bold
+    assert "two" in bold
+    assert "missed" in page.strong.text
+    assert plain(lab.impact(run(0.4)).headline) in page.text
     assert run(0.4).digest in page.text
     brief = table_rows(report(run(0.4), appendix=False))
     assert brief == rows[: len(brief)] != rows
