@@ -247,7 +247,7 @@ def test_a_recording_of_metrics_is_drawn_as_its_series():
 
 def test_plot_has_a_panel_for_each_measure_in_its_unit():
     chart = plot(table().filter(role="stream"))
-    assert [(panel.heading, panel.y.title) for panel in chart.panels] == [
+    assert [(panel.heading, panel.y.unit) for panel in chart.panels] == [
         ("rate", "per second"),
         ("failures", "%"),
         ("latency", "s"),

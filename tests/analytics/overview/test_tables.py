@@ -8,6 +8,7 @@ from msgspec.structs import replace
 
 import foundation_lab as fl
 from foundation_lab import formats, lab, telemetry
+from foundation_lab.charts.drawing.marks import Rule
 from foundation_lab.documents.cells import is_strong
 from foundation_lab.recording.missing_data import on_unread_records
 from foundation_lab.recording.schema import Defect
@@ -169,7 +170,8 @@ def test_an_objective_with_its_own_period_has_a_row_and_a_line_but_no_cell():
     (row,) = rows_of(found)
     assert (row["p99"], tables_of(found)[""].notes) == ("500 ms", [])
     assert [row["verdict"] for row in rows_of(found, "Other objectives")] == ["met"]
-    assert [list(mark.x) for mark in found._chart().marks if mark.name == "limit"] == [[15, 20]]
+    rules = (guide for guide in found._chart().guides if isinstance(guide, Rule))
+    assert [(rule.start.x, rule.end.x) for rule in rules] == [(15, 20)]
 
 
 def test_resources_count_retries_redeliveries_and_callers_who_gave_up():
