@@ -9,7 +9,8 @@ import numpy as np
 
 from foundation_lab.analytics.streams.end_to_end import explored_streams
 from foundation_lab.analytics.usage.reading import usage_rows
-from foundation_lab.charts.names import Names, short_labels
+from foundation_lab.charts.drawing.labels import short_labels
+from foundation_lab.charts.names import Names
 from foundation_lab.charts.palette import COLOURED_NAMES, colours_of
 from foundation_lab.documents.blocks import Context
 from foundation_lab.recording import overview

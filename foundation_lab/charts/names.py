@@ -2,23 +2,13 @@
 
 from __future__ import annotations
 
-import re
-from collections import defaultdict
 from dataclasses import dataclass, field
-from itertools import takewhile
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
-from foundation_lab.charts.drawing.labels import fitted, numbered
 from foundation_lab.charts.palette import GREY
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping, Sequence
-
-LONGEST_LABEL: Final = 24
-"""The characters of a name that fit beside a chart, together with a number."""
-
-_WORD: Final = re.compile(r"[^-_./: ]+[-_./: ]*|[-_./: ]+")
-_SEPARATORS: Final = "-_./: "
+    from collections.abc import Mapping
 
 
 @dataclass(frozen=True)
@@ -71,39 +61,3 @@ class Names:
         if not words or words not in name or not label.startswith("…"):
             return "", name, ""
         return name.partition(words) if label.endswith("…") else name.rpartition(words)
-
-
-def short_labels(names: Iterable[str]) -> dict[str, str]:
-    """Return a distinct label for each name that is too long, with the words in which it differs.
-
-    >>> regions = [f"checkout_api_customers_region_{n}_authenticated" for n in (3, 17)]
-    >>> [*short_labels([*regions, "web", "nightly_reconciliation_of_the_ledger"]).values()]
-    ['…region_3…', '…region_17…', 'nightly_reconciliation_…']
-    """
-    distinct = list(dict.fromkeys(names))
-    families = defaultdict(list)
-    for name in distinct:
-        if len(name) > LONGEST_LABEL:
-            families[_WORD.findall(name)[0]].append(name)
-    long = [name for family in families.values() for name in family]
-    labels = [label for family in families.values() for label in _without_shared_words(family)]
-    if len(set(labels)) < len(labels):  # two families differ only in the words that were dropped
-        labels = long
-    return dict(zip(long, numbered(fitted(labels, LONGEST_LABEL)), strict=True))
-
-
-def _without_shared_words(names: Sequence[str]) -> Sequence[str]:
-    """Drop the start and the end that all names share, but keep one word before the difference."""
-    if len(names) == 1:
-        return names
-    words = [_WORD.findall(name) for name in names]
-    shared = _shared_words(words)
-    first = max(shared - 1, 0)
-    last = _shared_words([each[shared:][::-1] for each in words])
-    kept = ("".join(each[first : len(each) - last]).rstrip(_SEPARATORS) for each in words)
-    return ["…" * bool(first) + text + "…" * bool(last) for text in kept]
-
-
-def _shared_words(names: Sequence[Sequence[str]]) -> int:
-    """Return the number of words with which all names begin."""
-    return len([*takewhile(lambda words: len(set(words)) == 1, zip(*names, strict=False))])

@@ -6,7 +6,8 @@ import json
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
-from foundation_lab.charts.names import Names, short_labels
+from foundation_lab.charts.drawing.labels import short_labels
+from foundation_lab.charts.names import Names
 from foundation_lab.documents.blocks import Context, Figure, KeyFigure
 from foundation_lab.experiments.failures import seeds_text
 from foundation_lab.experiments.models.parameters import arguments_in

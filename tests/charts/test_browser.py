@@ -8,9 +8,10 @@ import pytest
 from foundation_lab.charts import palette
 from foundation_lab.charts.drawing.canvas import Canvas
 from foundation_lab.charts.drawing.chart import Axis, Caption, Lane, RunTime
+from foundation_lab.charts.drawing.labels import short_labels
 from foundation_lab.charts.drawing.marks import Heat, Line, Request
 from foundation_lab.charts.drawing.timeline import Timeline
-from foundation_lab.charts.names import Names, short_labels
+from foundation_lab.charts.names import Names
 from foundation_lab.charts.page.graphic import graphic_of
 from foundation_lab.charts.shapes.curves import Curve, Limit, Panel
 from foundation_lab.charts.shapes.dots import Column, Dots, dots

@@ -7,7 +7,8 @@ import pytest
 from bs4 import BeautifulSoup
 
 from foundation_lab.charts import palette
-from foundation_lab.charts.names import Names, short_labels
+from foundation_lab.charts.drawing.labels import short_labels
+from foundation_lab.charts.names import Names
 from foundation_lab.documents import excel, html, markdown, page, text
 from foundation_lab.documents.blocks import Context, KeyFigure, KeyFigures, Paragraph, Section
 from foundation_lab.documents.card import Card

@@ -11,7 +11,7 @@ import numpy as np
 from foundation_lab.analytics.overview.kinds import KINDS, RESOURCE, STREAM
 from foundation_lab.analytics.run_names import Severity, names_among
 from foundation_lab.charts import palette
-from foundation_lab.charts.names import short_labels
+from foundation_lab.charts.drawing.labels import short_labels
 from foundation_lab.charts.shapes.curves import Curve, Limit
 from foundation_lab.measures.open_figures import bounds_of, without_open
 from foundation_lab.recording.fault_spans import fault_spans

@@ -9,9 +9,10 @@ from typing import TYPE_CHECKING, Final
 import polars as pl
 
 from foundation_lab.charts.drawing.chart import Alert, Fault, Lane
+from foundation_lab.charts.drawing.labels import short_labels
 from foundation_lab.charts.drawing.texts import LONGEST_TITLE, LONGEST_TOOLTIP, shortened
 from foundation_lab.charts.drawing.timeline import Timeline
-from foundation_lab.charts.names import Names, short_labels
+from foundation_lab.charts.names import Names
 from foundation_lab.charts.palette import GREY, RED, UNUSUAL_COLOUR
 from foundation_lab.prose import CODE, code, plain
 from foundation_lab.recording.dataframes import Backdrop

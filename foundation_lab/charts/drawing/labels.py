@@ -25,6 +25,11 @@ _SHORTEST_START: Final = 8
 _VISIBLE_END: Final = 18
 """The characters of a row's name that a narrow screen shows after its start has given way."""
 
+LONGEST_LABEL: Final = 24
+"""The characters of a name that fit beside a chart, together with a number."""
+
+_WORD: Final = re.compile(r"[^-_./: ]+[-_./: ]*|[-_./: ]+")
+_SEPARATORS: Final = "-_./: "
 _LAST_WORD: Final = re.compile(r"[^\W_]{1,6}$")
 _NEXT_WORD: Final = re.compile(r"[\W_]*[^\W_]{0,8}")
 
@@ -54,6 +59,42 @@ def labels_of(names: Iterable[str], longest: int = LONGEST_NAME) -> dict[str, st
 def _shared_prefix(names: Sequence[str]) -> str:
     columns = takewhile(lambda letters: len(set(letters)) == 1, zip(*names, strict=False))
     return "".join(letters[0] for letters in columns)
+
+
+def short_labels(names: Iterable[str]) -> dict[str, str]:
+    """Return a distinct label for each name that is too long, with the words in which it differs.
+
+    >>> regions = [f"checkout_api_customers_region_{n}_authenticated" for n in (3, 17)]
+    >>> [*short_labels([*regions, "web", "nightly_reconciliation_of_the_ledger"]).values()]
+    ['…region_3…', '…region_17…', 'nightly_reconciliation_…']
+    """
+    distinct = list(dict.fromkeys(names))
+    families = defaultdict(list)
+    for name in distinct:
+        if len(name) > LONGEST_LABEL:
+            families[_WORD.findall(name)[0]].append(name)
+    long = [name for family in families.values() for name in family]
+    labels = [label for family in families.values() for label in _without_shared_words(family)]
+    if len(set(labels)) < len(labels):  # two families differ only in the words that were dropped
+        labels = long
+    return dict(zip(long, numbered(fitted(labels, LONGEST_LABEL)), strict=True))
+
+
+def _without_shared_words(names: Sequence[str]) -> Sequence[str]:
+    """Drop the start and the end that all names share, but keep one word before the difference."""
+    if len(names) == 1:
+        return names
+    words = [_WORD.findall(name) for name in names]
+    shared = _shared_words(words)
+    first = max(shared - 1, 0)
+    last = _shared_words([each[shared:][::-1] for each in words])
+    kept = ("".join(each[first : len(each) - last]).rstrip(_SEPARATORS) for each in words)
+    return ["…" * bool(first) + text + "…" * bool(last) for text in kept]
+
+
+def _shared_words(names: Sequence[Sequence[str]]) -> int:
+    """Return the number of words with which all names begin."""
+    return len([*takewhile(lambda words: len(set(words)) == 1, zip(*names, strict=False))])
 
 
 def split_at_difference(labels: Sequence[str]) -> list[tuple[str, str]]:

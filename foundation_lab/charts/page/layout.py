@@ -135,7 +135,8 @@ def layout_of(chart: Chart, title: str) -> Layout:
     if columns == 1 and not is_timeline and _PRINTED_HEIGHT < height <= 2 * _PRINTED_HEIGHT:
         style += f";--fit:{_PRINTED_HEIGHT / height:.2f}"
 
-    drawn = "".join(_row(row, rows) for row in rows)
+    opening = rows[:1] if rows[0][0].panel.form == "section" else []  # it stands above the ruler
+    drawn = "".join(_row(row, rows) for row in rows[len(opening) :])
     if ruler:
         drawn = f'<div class="ruler"><div>{ruler}</div></div>{drawn}'
     drawn = f'<div class="stack">{surroundings.bands(chart, x) if cells else ""}{drawn}</div>'
@@ -146,6 +147,7 @@ def layout_of(chart: Chart, title: str) -> Layout:
     html = (
         f'<div class="plot themed{kind}" style="{style}">'
         + (f'<p class="title">{safe(title)}</p>' if title else "")
+        + "".join(_row(row, rows) for row in opening)
         + (drawn + legend if is_timeline else legend + drawn)
         + (f'<p class="soft">{safe(notes, _LONGEST_NOTES)}</p>' if notes else "")
         + "</div>"

@@ -5,7 +5,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Final
 
 from foundation_lab.analytics.runs import Sweep
-from foundation_lab.charts.names import Names, short_labels
+from foundation_lab.charts.drawing.labels import short_labels
+from foundation_lab.charts.names import Names
 from foundation_lab.documents.blocks import Context
 from foundation_lab.recording.events import Events
 from foundation_lab.recording.overview import name_of
