@@ -121,6 +121,8 @@ class Result:
         """Return the chart as it stands alone: with the context and cautions, but no method."""
         chart, card = self._chart(*args, **options), self._card
         context = card.context or Context("")
+        if context.subject in chart.title:
+            context = replace(context, subject="")
         said = statements_of([*context.facts, *card.cautions, *card.footer])
         known = {sentence(plain(each)) for each in said}
         notes = [context.text, *(each for each in chart.notes if sentence(each) not in known)]

@@ -11,7 +11,12 @@ import polars as pl
 from foundation_lab.analytics.explore.plot_curves import curve_chart, window_chart
 from foundation_lab.analytics.explore.wording.phrases import column_label
 from foundation_lab.charts.drawing.canvas import empty_chart
-from foundation_lab.charts.palette import GREY, colours_of, ordered_colours, translucent
+from foundation_lab.charts.palette import (
+    COLOURED_NAMES,
+    GREY,
+    NAME_COLOURS,
+    ordered_colours,
+)
 from foundation_lab.charts.shapes.bars import Bars, Histogram, Panel, bars, histograms
 from foundation_lab.charts.shapes.dots import Column, Dots, dots
 from foundation_lab.charts.shapes.scale import first
@@ -20,7 +25,7 @@ from foundation_lab.measures.open_figures import AT_LEAST, GAPS
 from foundation_lab.units.values import SECONDS, TEXT
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Mapping, Sequence
 
     from foundation_lab.analytics.explore.result import Analysis, PlotData
     from foundation_lab.charts.drawing.chart import Chart
@@ -54,6 +59,8 @@ def analysis_chart(result: Analysis, names: Sequence[str] = ()) -> Chart:
         finding = f"{', '.join(names)} over time" if names else finding
     elif data.curves:
         chart = curve_chart(data)
+    elif len(frame) and data.analysis == "breakdown":
+        chart = _breakdown(frame, data, card.context.names.colours if card.context else {})
     elif len(frame) and data.analysis in _OF_ROWS:
         chart = _OF_ROWS[data.analysis](frame, data)
     elif len(frame) and result.outcome is None and any(unit != TEXT for _, unit in data.columns):
@@ -134,25 +141,33 @@ def _histograms(frame: pl.DataFrame, data: PlotData) -> Chart:
     return histograms(data.title, quantity, every, in_model_time=in_model_time)
 
 
-def _breakdown(frame: pl.DataFrame, data: PlotData) -> Chart:
-    """Draw a panel for each stream. A stage has one colour, which is paler for waiting."""
+def _breakdown(frame: pl.DataFrame, data: PlotData, of_run: Mapping[str, str]) -> Chart:
+    """Draw a panel for each stream. A stage has one colour, and its waiting is hatched."""
     rows = frame[:, -6:].with_columns(panel=pl.Series(data.names))  # settings may have any name
     share = pl.col("typical_share").fill_null(0) + pl.col("slowest_share")
-    stages = rows.group_by("stage", maintain_order=True).agg(share=share.sum())
-    largest = stages.sort("share", descending=True, maintain_order=True)["stage"]
-    colours = colours_of(largest)
+    stages = rows.group_by("stage", maintain_order=True).agg(pl.sum("slowest"), share=share.sum())
+    largest = stages.sort("share", descending=True, maintain_order=True).head(COLOURED_NAMES)
+    longest = largest.sort("slowest", descending=True, maintain_order=True)["stage"]
+    colours = _stage_colours(longest.to_list(), of_run)
     stage = pl.when(pl.col("stage").is_in(list(colours))).then("stage").otherwise(pl.lit(_OTHERS))
     rows = rows.group_by("panel", stage, "phase", maintain_order=True).agg(pl.col(*_JOURNEYS).sum())
     panels = []
     for (heading,), own in rows.group_by("panel", maintain_order=True):
         parts = []
         for _, name, phase, *times in own.iter_rows():
-            colour = colours.get(name, GREY)
-            colour = translucent(colour, 0.4) if phase == "waiting" else colour
-            parts.append(Bars(f"{name} ({phase})", times, colour))
+            colour, is_waiting = colours.get(name, GREY), phase == "waiting"
+            parts.append(Bars(f"{name} ({phase})", times, colour, is_hatched=is_waiting))
         panels.append(Panel("mean duration", SECONDS, parts, heading))
     in_model_time = data.scope.write.in_model_time
     return bars(data.title, list(_JOURNEYS), panels, is_stacked=True, in_model_time=in_model_time)
+
+
+def _stage_colours(stages: Sequence[str], of_run: Mapping[str, str]) -> dict[str, str]:
+    """Return the colours that stages have in their run; others get first those that it lacks."""
+    kept = {name: of_run[name] for name in stages if name in of_run}
+    free = [colour for colour in NAME_COLOURS if colour not in kept.values()]
+    free.sort(key=lambda colour: colour in of_run.values())
+    return kept | dict(zip((name for name in stages if name not in kept), free, strict=False))
 
 
 def _columns(frame: pl.DataFrame, data: PlotData) -> Chart:
@@ -166,5 +181,5 @@ def _columns(frame: pl.DataFrame, data: PlotData) -> Chart:
     return bars(data.title, data.names, panels, in_model_time=data.scope.write.in_model_time)
 
 
-_OF_ROWS: Final = {"percentiles": _percentiles, "histogram": _histograms, "breakdown": _breakdown}
+_OF_ROWS: Final = {"percentiles": _percentiles, "histogram": _histograms}
 """The analyses that have a plot of their rows."""

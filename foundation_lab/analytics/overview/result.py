@@ -101,7 +101,8 @@ class Overview(Result):
         return graphic_of(self._chart(title="The charts of the overview"), has_title=False)
 
     def _chart(self, *, title: str | None = None) -> Chart:
-        return chart_of(self._runs, self._title if title is None else str(title))
+        chart = chart_of(self._runs, self._title if title is None else str(title))
+        return replace(chart, finding=self.headline)
 
 
 def _totals(runs: Runs, kind: str, schema: Mapping[str, Any]) -> pl.DataFrame:

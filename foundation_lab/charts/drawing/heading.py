@@ -41,14 +41,14 @@ _AFTER_CLAUSE: Final = re.compile(r"(?<=[.;:,]) ")
 def with_heading_wrapped(chart: Chart) -> Chart:
     """Return a chart with its finding as the title, and with room for all lines of its heading.
 
-    A finding takes one line. If it is too long even in small type, its last clauses continue in
-    the subtitle, or else all of it does. Only a title that the user gave takes several lines.
+    A title takes one line. If it is too long even in small type, its last clauses continue in the
+    subtitle. A finding that cannot be split gives way to the topic; any other title is wrapped.
     """
-    title, rest, notes = chart.title, "", chart.notes
-    if chart.finding:
-        title, rest = _first_line(chart.finding)
-        notes = (chart.title, *notes) if title else notes
-        title = title or chart.title
+    (title, rest), notes = _first_line(chart.finding or chart.title), chart.notes
+    if not title:
+        title, rest = chart.title, chart.finding
+    elif chart.finding:
+        notes = (chart.title, *notes)
     below = [[rest], notes, *([each] for each in cautions_of(chart))]
     subtitle = "\n".join(filter(None, (_wrapped(each, SUBTITLE_SIZE) for each in below)))
     lines = _wrapped([title], title_size(title)), subtitle
@@ -88,14 +88,14 @@ def headings_of(chart: Chart) -> list[Label]:
     return labels
 
 
-def _first_line(finding: str) -> tuple[str, str]:
-    """Return as many clauses of a finding as fit a title, which may be none, and the rest."""
-    clauses = _AFTER_CLAUSE.split(finding)
+def _first_line(text: str) -> tuple[str, str]:
+    """Return as many clauses of a text as fit a title, which may be none, and the rest."""
+    clauses = _AFTER_CLAUSE.split(text)
     for count in range(len(clauses), 0, -1):
         line = " ".join(clauses[:count])
         if text_width(line, _TITLE_SIZES[-1]) <= _WIDTH and line.count("(") <= line.count(")"):
             return line, " ".join(clauses[count:])
-    return "", finding
+    return "", text
 
 
 def _height(title: str, subtitle: str) -> float:

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 import plotly.graph_objects as go
 
-from foundation_lab.charts.plotly.templates import initial_template, is_dark, recolour
+from foundation_lab.charts.plotly.templates import initial_template, is_dark, recolour, theme_of
 from foundation_lab.charts.plotly.theme import notebook_style
 from foundation_lab.charts.plotly.writing import to_plotly
 from foundation_lab.charts.svg.page import picture
@@ -68,7 +68,8 @@ class Figure(go.Figure):  # type: ignore[misc]
         else:  # an exported page says this in its place
             bundle["text/plain"] = _NO_PICTURE
         display.display(bundle, raw=True)
-        display.display({"text/html": notebook_style(), "text/plain": ""}, raw=True)
+        style = notebook_style(can_darken=theme_of(bundle[_INTERACTIVE]["layout"]) == "ours")
+        display.display({"text/html": style, "text/plain": ""}, raw=True)
 
     def _ipython_display_(self) -> None:
         import plotly.io  # noqa: PLC0415  (chooses a renderer when it is imported)

@@ -7,7 +7,7 @@ exchanges those for their `palette.IN_DARK_THEME` counterparts whenever it gets 
 from __future__ import annotations
 
 import re
-from typing import Any, Final
+from typing import Any, Final, Literal
 
 from plotly.io import templates
 
@@ -85,6 +85,17 @@ def is_dark(template: dict[str, Any]) -> bool:
     if parts is None:
         return "white" in colour or "light" in colour
     return sum(parts[:3]) / 3 > _MID_GREY
+
+
+def theme_of(layout: dict[str, Any]) -> Literal["ours", "light", "dark"]:
+    """Return whose colours a figure has. Only ours can be exchanged when a page turns dark."""
+    template = layout.get("template", {})
+    if "color" in layout.get("font", {}):
+        template = {"layout": layout}
+    if is_dark(template):
+        return "dark"
+    is_ours = template.get("layout", {}).get("font", {}).get("color") == BLACK
+    return "ours" if is_ours and "paper_bgcolor" not in layout else "light"
 
 
 def recolour(figure: Any, *, dark: bool) -> None:

@@ -16,15 +16,19 @@ _STYLE_OUTPUT: Final = f".jp-OutputArea-child:has(> * > .{_MARK})"
 _FIGURE_OUTPUT: Final = f".jp-OutputArea-child:has(+ * > * > .{_MARK})"
 """Both name the exact depth, because a widget nests its outputs within an output of the cell."""
 
+_DARK_SNAPSHOT: Final = ".plot-img{filter:invert(.92) hue-rotate(180deg) saturate(1.4)}"
+"""A reopened notebook shows plotly's bitmap of a figure until the pointer enters it. No rule
+reaches its colours, so their brightness is inverted, and their hues are turned back."""
 
-def notebook_style() -> str:
+
+def notebook_style(*, can_darken: bool = True) -> str:
     """Return the HTML of the output that follows a figure; it affects no other figure."""
+    dark = _dark_colours() + _DARK_SNAPSHOT if can_darken else ""
     return (
         f'<style class="{_MARK}">{_STYLE_OUTPUT}{{display:none}}'
         f"{_FIGURE_OUTPUT} img{{max-width:100%;height:auto}}"
         f"[data-jp-theme-light=true] {_FIGURE_OUTPUT}{{color-scheme:only light}}"
-        f"[data-jp-theme-light=false] {_FIGURE_OUTPUT}{{color-scheme:dark;{_dark_colours()}}}"
-        "</style>"
+        f"[data-jp-theme-light=false] {_FIGURE_OUTPUT}{{color-scheme:dark;{dark}}}</style>"
     )
 
 
@@ -43,8 +47,9 @@ def _dark_colours() -> str:
         f".spikeline{{stroke:{text};stroke-width:1px}}",
     ]
     for light, dark in (IN_DARK_THEME | {"#000000": IN_DARK_THEME[BLACK]}).items():
-        red, green, blue = bytes.fromhex(light.removeprefix("#"))
+        rgb = f"rgb{tuple(bytes.fromhex(light[1:]))}"
         for paint in ("fill", "stroke"):
-            written_by_plotly = f'[style*="{paint}: rgb({red}, {green}, {blue})"]'
+            # Only the stripes of a hatch have their colour as an attribute.
+            written_by_plotly = f'[style*="{paint}: {rgb}"],pattern>[{paint}="{rgb}"]'
             rules.append(f"{written_by_plotly}{{{paint}:{dark}!important}}")
     return "".join(rules)

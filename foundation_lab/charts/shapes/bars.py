@@ -40,6 +40,7 @@ class Bars(NamedTuple):
         rows: The row of each bar, counted from 0 at the top. By default, each row has one.
         starts: Where each bar begins, if not at 0. Such a bar is labelled with its length.
         labels: The text behind each bar.
+        is_hatched: Whether they are hatched, which means waiting.
     """
 
     name: str
@@ -48,6 +49,7 @@ class Bars(NamedTuple):
     rows: Sequence[int] | None = None
     starts: Data | None = None
     labels: Sequence[str] = ()
+    is_hatched: bool = False
 
 
 class Panel(NamedTuple):
@@ -123,6 +125,7 @@ def bars(
                 unit=scale.symbol,
                 in_legend=bool(one.name),
                 labels=one.labels[: len(lengths)],
+                is_hatched=one.is_hatched,
             )
             if one.starts is not None:
                 mark = replace(mark, starts=scale.at(one.starts)[is_shown], labels=texts)

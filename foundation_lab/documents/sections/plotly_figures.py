@@ -13,9 +13,8 @@ from plotly.io import to_json
 
 from foundation_lab.charts.drawing.heading import cautions_of
 from foundation_lab.charts.page.graphic import PLOTLY, in_script
-from foundation_lab.charts.palette import BLACK
 from foundation_lab.charts.plotly.figure import chart_of
-from foundation_lab.charts.plotly.templates import is_dark
+from foundation_lab.charts.plotly.templates import theme_of
 from foundation_lab.charts.plotly.theme import page_style
 from foundation_lab.documents.blocks import Markup
 from foundation_lab.documents.foreign_html import visible_text
@@ -48,7 +47,10 @@ _NO_SCRIPT: Final = "<noscript>This figure needs scripts, which this viewer bloc
 def drawn(figure: Any) -> Chart | Markup:
     """Return a figure as a chart, or as the data for plotly's script."""
     if chart := chart_of(figure):
-        return replace(chart, notes=[*cautions_of(chart), *chart.notes])
+        # The report says nothing else about it, so it keeps its finding and its cautions.
+        about = [chart.title, *chart.notes] if chart.finding else chart.notes
+        notes = [*cautions_of(chart), " · ".join(about)]
+        return replace(chart, title=chart.finding or chart.title, notes=notes)
     content = figure.to_dict()
     for part in (content, *content.get("frames", ())):
         for trace in part.get("data", ()):
@@ -61,7 +63,7 @@ def drawn(figure: Any) -> Chart | Markup:
             if kind in _WITHOUT_WEBGL:
                 trace["type"] = _WITHOUT_WEBGL[kind]
     text = in_script(to_json(_without_secrets(content), validate=False))
-    theme = _theme_of(content["layout"])
+    theme = theme_of(content["layout"])
     data = f'<script type="application/json">{text}</script>'
     style = page_style() if theme == "ours" else ""
     return Markup(f'{style}<div class="plotly-figure {theme}">{data}</div>{_NO_SCRIPT}', PLOTLY)
@@ -72,17 +74,6 @@ def title_of(figure: Any) -> str:
     layout = figure.layout
     axes = filter(None, [layout.yaxis.title.text, layout.xaxis.title.text])
     return visible_text(layout.title.text or " by ".join(axes))
-
-
-def _theme_of(layout: dict[str, Any]) -> str:
-    """Return the class of a figure in ``plotly_figures.css``. Only our colours have dark ones."""
-    template = layout.get("template", {})
-    if "color" in layout.get("font", {}):
-        template = {"layout": layout}
-    if is_dark(template):
-        return "dark"
-    is_ours = template.get("layout", {}).get("font", {}).get("color") == BLACK
-    return "ours" if is_ours and "paper_bgcolor" not in layout else "light"
 
 
 def _without_secrets(value: Any) -> Any:

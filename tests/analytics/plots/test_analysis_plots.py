@@ -32,3 +32,13 @@ def test_each_of_several_series_keeps_its_values():
         ("a", 3, True),
         ("b", 5, True),
     ]
+
+
+def test_breakdown_hatches_waiting_and_gives_no_stage_the_colour_of_a_stream():
+    result = lab.breakdown(lab.run("slow_payments", until=35))
+    of_run = result._card.context.names.colours
+    bars = {mark.name: mark for mark in analysis_chart(result).marks}
+    waiting, service = bars["payments (waiting)"], bars["payments (service)"]
+    assert (waiting.is_hatched, service.is_hatched) == (True, False)
+    assert waiting.colour == service.colour == of_run["payments"]
+    assert bars["orders (waiting)"].colour not in of_run.values()

@@ -65,6 +65,11 @@ def test_charts_of_a_run_say_that_it_was_interrupted_also_in_a_picture_and_a_rep
     assert not cautions_in(run(1).plot())
 
 
+def test_gate_says_that_it_was_interrupted():
+    gate = lab.gate(shop, seeds=4, until=4, workers=0, at_most={"p99": 1})
+    assert "interrupted" in gate.plot().svg()
+
+
 def test_plot_has_the_context_but_not_the_method():
     result = lab.percentiles(run(1))
     subtitle = result.plot().layout.title.subtitle.text

@@ -78,6 +78,13 @@ def test_notebook_gets_the_interactive_figure_its_picture_and_its_theme(outputs)
     assert theme["text/html"].startswith("<style")
 
 
+def test_only_a_figure_with_our_colours_is_darkened_also_in_plotlys_snapshot(outputs):
+    for template in (None, "plotly_dark", "ggplot2"):
+        figure = charts.throughput(RECORDING)
+        (figure.update_layout(template=template) if template else figure).show()
+    assert [".plot-img" in each["text/html"] for each in outputs[1::2]] == [True, False, False]
+
+
 def test_edited_figure_is_shown_without_a_warning_and_without_the_old_picture(outputs):
     charts.latency(incident()).add_vline(x=2).show()
     assert list(outputs[0]) == ["application/vnd.plotly.v1+json", "text/plain"]

@@ -1,5 +1,6 @@
 // Figures that plotly draws: a user's own, and edited ones of ours. Each is as wide as the page.
 const PAPER = { width: 690, height: 960 }; // the pixels of an A4 page, below a heading
+const NARROWEST_PLOT = 180;
 const PLOTLY_CONFIG = {
   displaylogo: false, showSendToCloud: false,
   // The page's policy allows neither an upload nor the download of an image.
@@ -11,46 +12,53 @@ function linesOf(text) { // of an SVG text, which has no space between its lines
   return lines.length ? lines.map((line) => line.textContent).join(" ") : text?.textContent ?? "";
 }
 
+// plotly cuts off a title that is too long, so the page shows it instead, and wraps it.
+function moveLongTitle(graph, caption, layout) {
+  const heading = graph.querySelector(".g-gtitle"), box = heading?.getBBox();
+  if (!box || (box.x >= 0 && box.x + box.width <= layout.width)) return false;
+  const [title, subtitle] = [".gtitle", ".gtitle-subtitle"].map((each) => linesOf(heading.querySelector(each)));
+  caption.append(title, element("small", {}, subtitle));
+  delete layout.title;
+  const freed = clamp(box.height, Math.max(0, (layout.margin?.t ?? 0) - 40));
+  if (freed) [layout.margin.t, layout.height] = [layout.margin.t - freed, layout.height - freed];
+  return true;
+}
+
 for (const host of all(document, ".plotly-figure")) {
-  const source = host.firstChild.textContent, caption = element("div", { className: "plotly-title" });
-  const { width: widest = Infinity, height = 450 } = JSON.parse(source).layout;
-  let drawn = 0;
+  const source = host.firstChild.textContent, graph = element("div"), caption = element("div", { className: "plotly-title" });
+  const printing = matchMedia("print");
+  let drawn, isPrinting = false;
+  host.append(graph);
   host.before(caption);
 
-  function plot(width, edit = () => {}) {
-    const figure = JSON.parse(source); // plotly writes ranges and sizes into what it is given
-    Object.assign(figure.layout, { width, height });
+  async function draw({ width: room, height: roomBelow = Infinity }) {
+    const size = `${room} ${roomBelow}`;
+    if (drawn === size) return;
+    drawn = size;
+    const { layout } = JSON.parse(source);
+    layout.height ??= 450;
+    if (room < PAPER.width) layout.margin = { l: 48, r: 24, ...layout.margin }; // instead of 80
     // A finger that drags would zoom, and the reader could not scroll past the figure.
-    if (matchMedia("(pointer: coarse)").matches) figure.layout.dragmode ??= false;
-    if (width < PAPER.width) figure.layout.margin = { l: 48, r: 24, ...figure.layout.margin }; // not 80
-    edit(figure.layout);
-    Plotly.newPlot(host, { ...figure, config: PLOTLY_CONFIG });
-  }
-
-  function draw(room) {
-    const width = Math.min(room, widest);
-    if (width === drawn) return;
-    host.style.maxWidth = `${widest}px`;
-    plot((drawn = width));
+    if (matchMedia("(pointer: coarse)").matches) layout.dragmode ??= false;
+    // A figure is scaled down if its margins leave too little for its data, or a page break would cut it.
+    const narrowest = (layout.margin?.l ?? 0) + (layout.margin?.r ?? 0) + NARROWEST_PLOT;
+    const widest = layout.width ?? Infinity;
+    const scale = Math.min(1, room / Math.min(narrowest, widest), roomBelow / layout.height);
+    layout.width = Math.min(room / scale, widest);
+    // plotly writes ranges and sizes into what it is given, so it gets copies.
+    const plot = () => {
+      host.style = `width: ${layout.width * scale}px; height: ${layout.height * scale}px`;
+      return Plotly.newPlot(graph, { ...JSON.parse(source), layout: structuredClone(layout), config: PLOTLY_CONFIG });
+    };
+    graph.style = `transform: scale(${scale}); transform-origin: 0 0`;
     caption.replaceChildren();
-    // plotly cuts off a title that is too long, so the page shows it instead, and wraps it.
-    const heading = host.querySelector(".g-gtitle"), box = heading?.getBBox();
-    if (!box || (box.x >= 0 && box.x + box.width <= width)) return;
-    const [title, subtitle] = [".gtitle", ".gtitle-subtitle"].map((each) => linesOf(heading.querySelector(each)));
-    caption.append(title, element("small", {}, subtitle));
-    plot(width, (layout) => {
-      delete layout.title;
-      const freed = Math.max(0, Math.min(box.height, (layout.margin?.t ?? 0) - 40));
-      if (freed) [layout.margin.t, layout.height] = [layout.margin.t - freed, height - freed];
-    });
+    await plot();
+    if (drawn === size && moveLongTitle(graph, caption, layout)) plot();
   }
 
-  // A figure that is higher than a page is scaled down, since a page break would cut through it.
-  const onPaper = Math.min(1, PAPER.height / height), printing = matchMedia("print");
-  host.style.setProperty("--on-paper", onPaper);
-  const fit = () => draw(printing.matches ? PAPER.width / onPaper : host.parentNode.clientWidth || PAPER.width);
+  const fit = () => draw(isPrinting || printing.matches ? PAPER : { width: host.parentNode.clientWidth || PAPER.width });
   fit();
   new ResizeObserver(() => requestAnimationFrame(fit)).observe(host.parentNode);
-  addEventListener("beforeprint", () => draw(PAPER.width / onPaper));
-  addEventListener("afterprint", fit);
+  addEventListener("beforeprint", () => ((isPrinting = true), fit()));
+  addEventListener("afterprint", () => ((isPrinting = false), fit()));
 }
