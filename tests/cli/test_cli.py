@@ -338,7 +338,7 @@ def test_tables_fit_the_width_of_the_terminal(columns: str, path: Path, tmp_path
     lines = done.stdout.splitlines()
     assert max(map(len, lines)) <= int(columns)
     assert "…" not in done.stdout
-    client = re.compile(r"web +[\d,]+ +[\d.]+ % +[\d.]+")
+    client = re.compile(r"web +[\d,]+ +[\d.]+ % .*[\d.]+/s")
     assert any(client.search(line) for line in lines)
 
 

@@ -82,8 +82,8 @@ def test_verbs_that_repeat_a_run_take_its_function(folder, shop):
 def test_run_shows_its_parameters_everywhere(folder, tmp_path):
     run = lab.load(folder / "monday")
     assert run.parameters == {"tills": 3, "rate": 7, "api_key": ""}
-    header = lab.report(run, tmp_path / "page.html").read_text("utf-8").partition("</header>")[0]
-    for shown in (str(run), run._repr_html_(), header):
+    page = lab.report(run, tmp_path / "page.html", appendix=False).read_text("utf-8")
+    for shown in (str(run), run._repr_html_(), page):
         assert "shop(tills=3, rate=7, " in shown
     changes = {"services.db.concurrency": 9}
     assert changes.items() <= lab.run("first_run", until=1, overrides=changes).parameters.items()

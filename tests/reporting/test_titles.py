@@ -27,4 +27,4 @@ def test_reports_and_views_have_the_same_name(model, title, tmp_path):
     assert report.startswith(f"# {title}\n")
     assert views.playback(run).title == f"Services of {title} over time"
     assert views.explore(run).title == f"Requests of {title}"
-    assert f"<code>{title}</code> · seed" in run._repr_html_()
+    assert f">{title}</code> · seed" in run._repr_html_()

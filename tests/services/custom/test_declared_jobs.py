@@ -619,7 +619,7 @@ def test_process_per_job_needs_constant_memory_without_events():
 def test_report_shows_the_line_to_add():
     sim = behind_a_gateway(UNDECLARED)
     sim.run(until=60)
-    assert "jobs=[job]" in among_services(sim.recording)
+    assert "jobs=[job]" in among_services(sim.recording)[0]
 
 
 def test_playback_shows_workers_and_waiting_jobs():
