@@ -12,6 +12,7 @@ from itertools import groupby, takewhile
 from typing import TYPE_CHECKING, Final
 
 from foundation_lab.charts.drawing.texts import LONGEST_NAME, start_of
+from foundation_lab.telemetry.masking import shown_text
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
@@ -68,16 +69,18 @@ def short_labels(names: Iterable[str]) -> dict[str, str]:
     >>> [*short_labels([*regions, "web", "nightly_reconciliation_of_the_ledger"]).values()]
     ['…region_3…', '…region_17…', 'nightly_reconciliation_…']
     """
-    distinct = list(dict.fromkeys(names))
+    # A secret that has been cut short would no longer be recognised, so it is masked first.
+    shown = {name: shown_text(name) for name in names}
     families = defaultdict(list)
-    for name in distinct:
+    for name in dict.fromkeys(shown.values()):
         if len(name) > LONGEST_LABEL:
             families[_WORD.findall(name)[0]].append(name)
     long = [name for family in families.values() for name in family]
     labels = [label for family in families.values() for label in _without_shared_words(family)]
     if len(set(labels)) < len(labels):  # two families differ only in the words that were dropped
         labels = long
-    return dict(zip(long, numbered(fitted(labels, LONGEST_LABEL)), strict=True))
+    short = dict(zip(long, numbered(fitted(labels, LONGEST_LABEL)), strict=True))
+    return short | {name: short[text] for name, text in shown.items() if text in short}
 
 
 def _without_shared_words(names: Sequence[str]) -> Sequence[str]:
