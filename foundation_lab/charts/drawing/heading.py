@@ -49,7 +49,7 @@ def with_heading_wrapped(chart: Chart) -> Chart:
         title, rest = chart.title, chart.finding
     elif chart.finding:
         notes = (chart.title, *notes)
-    below = [[rest], notes, *([each] for each in cautions_of(chart))]
+    below = [[rest], notes, *([each] for each in _cautions(chart))]
     subtitle = "\n".join(filter(None, (_wrapped(each, SUBTITLE_SIZE) for each in below)))
     lines = _wrapped([title], title_size(title)), subtitle
     room = max(
@@ -72,12 +72,6 @@ def title_size(title: str) -> int:
     return _TITLE_SIZES[-1] if "\n" in title else next(fitting, _TITLE_SIZES[-1])
 
 
-def cautions_of(chart: Chart) -> list[str]:
-    """Return the cautions of a chart as they are displayed."""
-    texts = (plain(sentence(each)) for each in statements_of(chart.cautions))
-    return [f"⚠ {text}" for text in dict.fromkeys(texts)]
-
-
 def headings_of(chart: Chart) -> list[Label]:
     """Return the heading of each panel."""
     labels = []
@@ -86,6 +80,11 @@ def headings_of(chart: Chart) -> list[Label]:
         label = Label(panel.heading, corner, BLACK, size=_HEADING_SIZE, panel=None)
         labels.append(replace(label, side="left", edge="bottom"))
     return labels
+
+
+def _cautions(chart: Chart) -> list[str]:
+    texts = (plain(sentence(each)) for each in statements_of(chart.cautions))
+    return [f"⚠ {text}" for text in dict.fromkeys(texts)]
 
 
 def _first_line(text: str) -> tuple[str, str]:

@@ -278,7 +278,6 @@ class Arrow(_Guide):
     colour: str
     _: KW_ONLY
     width: float = 1
-    has_head: bool = True
     gaps: tuple[float, float] = (0, 0)
 
 

@@ -305,6 +305,6 @@ def _arrow(arrow: Arrow, start: tuple[float, float], end: tuple[float, float]) -
     """Return an arrow that is drawn to the right, and then turned."""
     angle = math.degrees(math.atan2(end[1] - start[1], end[0] - start[0]))
     first, last = arrow.gaps[0], math.dist(start, end) - arrow.gaps[1]
-    head = f"M{last - 7:.1f}-4l7 4-7 4" if arrow.has_head else ""
+    head = f"M{last - 7:.1f}-4l7 4-7 4"
     drawn = elements.stroke(_segment(first, 0, last, 0) + head, arrow.colour, arrow.width)
     return f'<g transform="translate({start[0]:.1f} {start[1]:.1f})rotate({angle:.1f})">{drawn}</g>'

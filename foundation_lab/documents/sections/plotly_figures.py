@@ -7,22 +7,24 @@ plotly's script, which adds almost 5 MB to the page, but is the only one to know
 from __future__ import annotations
 
 from dataclasses import replace
+from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 from plotly.io import to_json
 
-from foundation_lab.charts.drawing.heading import cautions_of
 from foundation_lab.charts.page.graphic import PLOTLY, in_script
 from foundation_lab.charts.plotly.figure import chart_of
 from foundation_lab.charts.plotly.templates import theme_of
 from foundation_lab.charts.plotly.theme import page_style
-from foundation_lab.documents.blocks import Markup
+from foundation_lab.documents.blocks import Figure, Markup, Paragraph, Role
 from foundation_lab.documents.foreign_html import visible_text
 from foundation_lab.errors import warn
 from foundation_lab.telemetry.masking import shown_text
 
 if TYPE_CHECKING:
-    from foundation_lab.charts.drawing.chart import Chart
+    from collections.abc import Callable
+
+    from foundation_lab.documents.blocks import Block
 
 _WITHOUT_WEBGL: Final = {"scattergl": "scatter", "scatterpolargl": "scatterpolar"}
 """Plotly Express chooses the first of each pair by itself, above 1,000 rows."""
@@ -44,13 +46,22 @@ _NO_SCRIPT: Final = "<noscript>This figure needs scripts, which this viewer bloc
 """JupyterLab runs none in a page that it opens, until the user clicks "Trust HTML"."""
 
 
-def drawn(figure: Any) -> Chart | Markup:
-    """Return a figure as a chart, or as the data for plotly's script."""
-    if chart := chart_of(figure):
-        # The report says nothing else about it, so it keeps its finding and its cautions.
-        about = [chart.title, *chart.notes] if chart.finding else chart.notes
-        notes = [*cautions_of(chart), " · ".join(about)]
-        return replace(chart, title=chart.finding or chart.title, notes=notes)
+def blocks_of(figure: Any, omitted: Callable[[str], Block]) -> list[Block]:
+    """Return a figure, for which text formats have what `omitted` makes of its title."""
+    chart = chart_of(figure)
+    if chart is None:
+        return [Figure(partial(_for_plotly, figure), [omitted(_title_of(figure))])]
+    # The report says nothing else about it, so it keeps its finding and its cautions.
+    title, about = chart.finding or chart.title, chart.notes
+    if chart.finding:
+        about = (chart.title, *about)
+    shown = replace(chart, title=title, finding="", notes=[" · ".join(about)], cautions=())
+    cautions = (Paragraph([each], Role.CAUTION) for each in dict.fromkeys(chart.cautions))
+    return [*cautions, Figure(lambda: shown, [omitted(title)])]
+
+
+def _for_plotly(figure: Any) -> Markup:
+    """Return a figure as the data for plotly's script."""
     content = figure.to_dict()
     for part in (content, *content.get("frames", ())):
         for trace in part.get("data", ()):
@@ -69,7 +80,7 @@ def drawn(figure: Any) -> Chart | Markup:
     return Markup(f'{style}<div class="plotly-figure {theme}">{data}</div>{_NO_SCRIPT}', PLOTLY)
 
 
-def title_of(figure: Any) -> str:
+def _title_of(figure: Any) -> str:
     """Return the title of a figure as plain text, or else the titles of its axes."""
     layout = figure.layout
     axes = filter(None, [layout.yaxis.title.text, layout.xaxis.title.text])

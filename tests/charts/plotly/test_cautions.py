@@ -59,7 +59,8 @@ def test_charts_of_a_run_say_that_it_was_interrupted_also_in_a_picture_and_a_rep
     (caution,) = cautions_in(run().plot())
     assert cautions_in(charts.latency(recording=run())) == [caution]
     assert caution in run().plot().svg()
-    assert caution in page_of(run().plot()).html
+    for figure in (run().plot(), charts.waterfall(run())):
+        assert page_of(figure).html.count(caution) == 1
     (named,) = cautions_in(lab.plot({"whole": run(1), "stopped": run()}))
     assert "stopped" in named
     assert not cautions_in(run(1).plot())
