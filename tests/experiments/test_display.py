@@ -8,12 +8,13 @@ from bs4 import BeautifulSoup
 from foundation_lab import Crash, Pause, lab
 from foundation_lab.analytics.judging.limits import Limit
 from foundation_lab.analytics.run_figures.outcome import Outcome
+from foundation_lab.analytics.streams.account import idle
 from foundation_lab.charts.drawing.marks import Points, Rule
 from foundation_lab.documents.blocks import Context, Figure, KeyFigures, Paragraph, Role
 from foundation_lab.documents.order import in_reading_order
 from foundation_lab.documents.table import Table
 from foundation_lab.experiments.gating.gate import Verdicts
-from tests.experiments.comparison.by_hand import costs, over_n, served
+from tests.experiments.comparison.by_hand import costs, measured, over_n, served
 from tests.experiments.fault_sweep.models import kiosk
 
 HERE = {"until": 12, "warm_up": 2, "workers": 0, "progress": False}
@@ -135,6 +136,24 @@ def test_gate_has_a_dot_for_each_seed_and_its_worst_value():
     dots = {each.name: (list(each.x), list(each.y)) for each in chart.marks if type(each) is Points}
     assert dots == {"met": ([0, 2], [3, 4]), "missed": ([1, 3], [7, 9])}
     assert [guide.start.y for guide in chart.guides if type(guide) is Rule] == [5]
+
+
+def test_gate_shows_the_objectives_that_came_closest_to_their_limits_first():
+    limits = [
+        Limit(name, value, is_upper=True) for name, value in {"a": 9, "b": 600, "c": 2}.items()
+    ]
+    gate = Verdicts(replace(over_n([measured(a=1, b=500, c=3)] * 2), limits=limits))
+    assert [each.value for each in gate._card.figures[1:]] == ["3", "500", "1"]
+
+
+def test_interrupted_gate_counts_no_seed_as_passed():
+    results = replace(costs([1, 1]), limits=[Limit("cost", 5, is_upper=True)], interrupted=True)
+    assert list(figures(Verdicts(results))) == ["runs done"]
+
+
+def test_streams_are_in_natural_order():
+    clients = tuple(idle(f"web{n}", 1) for n in (10, 2, 1))
+    assert over_n(Outcome(clients=clients)).clients == ["web1", "web2", "web10"]
 
 
 def test_bar_of_a_fault_changes_at_the_shortest_duration_that_breaks_the_model(results):

@@ -17,6 +17,7 @@ from foundation_lab.analytics.run_figures.metrics import Metric, names_of_journe
 from foundation_lab.analytics.run_figures.outcome import Outcome
 from foundation_lab.recording.objectives import names
 from foundation_lab.recording.work.kinds import JOURNEYS, MODEL_CALLS
+from foundation_lab.units.formatting import natural_order
 
 _COMPLEMENTS: Final = {"success": "error_rate", "error_rate": "success"}
 
@@ -78,7 +79,7 @@ def _per_client(limit: Limit, every: Sequence[Limit], runs: Sequence[Outcome]) -
     # Beside ``journeys.p99``, plain ``p99`` can only mean the response time.
     is_of_responses = not whose and bool(same_limit_on(total, limit, every))
     responding = {client.name for run in runs for client in run.clients}
-    for journeys in sorted(of_clients):
+    for journeys in sorted(of_clients, key=natural_order):
         client = journeys.removeprefix(f"{total}.")
         if is_of_responses and client not in responding:
             continue

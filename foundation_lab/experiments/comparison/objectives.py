@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from typing import TYPE_CHECKING, Final
 
 import msgspec
@@ -20,6 +21,9 @@ from foundation_lab.units.clock import Clock, clock_in
 from foundation_lab.units.formatting import joined, unit_of
 
 if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+    from foundation_lab.analytics.objectives.table import Cell
     from foundation_lab.analytics.run_figures.metrics import Metric
     from foundation_lab.experiments.results import Results
 
@@ -54,6 +58,21 @@ def table_of(results: Results) -> ObjectiveTable:
     ]
     unjudged = (Ruling(*limited, Judgement(met=False)) for limited in results._limited)
     return ObjectiveTable(settings, [_check(each, Outcome(), clock).target for each in unjudged])
+
+
+def tightest_first(cells: Iterable[Cell]) -> list[Cell]:
+    """Return the missed objectives, and then the others by how close their worst run came."""
+
+    def room(cell: Cell) -> tuple[bool, float]:
+        target, worst = cell.target, cell.worst
+        if worst is None:
+            return cell.verdict != "missed", math.inf
+        allowed = max(map(abs, target.limits))
+        if target.unit == "share" and target.at_least is not None:  # 99 % allows 1 % of failures
+            allowed = 1 - target.at_least
+        return cell.verdict != "missed", target.margin(worst) / (allowed or 1)
+
+    return sorted(cells, key=room)
 
 
 def _unless_met(check: Check) -> Check:

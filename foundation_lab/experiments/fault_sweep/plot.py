@@ -15,7 +15,7 @@ from foundation_lab.charts.drawing.chart import Axis
 from foundation_lab.charts.drawing.labels import numbered, row_labels
 from foundation_lab.charts.drawing.marks import Bars, Label, Position, Share, vertical_rule
 from foundation_lab.charts.drawing.timeline import Timeline
-from foundation_lab.charts.palette import BLACK, GREY, ORANGE, RED, colours_of, translucent
+from foundation_lab.charts.palette import GREY, ORANGE, PURPLE, RED, colours_of, translucent
 from foundation_lab.charts.shapes.lanes import lanes
 from foundation_lab.charts.shapes.scale import first
 from foundation_lab.experiments.display import marked_if_partial, named
@@ -39,12 +39,13 @@ _OF_SCHEDULE: Final = "Faults that break the rule"
 _SPANS: Final = {"name": pl.String, "state": pl.String, "start": pl.Float64, "duration": pl.Float64}
 
 _COLOURS: Final = {
-    TOLERATED: translucent(GREY, 0.3),
+    TOLERATED: translucent(GREY, 0.2),
     UNDECIDED: translucent(ORANGE, 0.5),
-    MISSED: translucent(RED, 0.5),
-    DOWN: RED,
-    DEFECT: BLACK,
+    MISSED: translucent(RED, 0.25),
+    DOWN: translucent(RED, 0.6),
+    DEFECT: translucent(PURPLE, 0.45),
 }
+"""They are translucent, so that the text within a bar can be read in either theme."""
 
 _MARGIN: Final = 0.04
 """The share of a schedule's length that follows its last moment."""

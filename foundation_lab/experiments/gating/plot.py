@@ -11,7 +11,7 @@ from foundation_lab.charts.drawing.marks import Marker, Points
 from foundation_lab.charts.palette import GOOD, RED
 from foundation_lab.charts.shapes.curves import Curve, Limit, Panel, Parameter
 from foundation_lab.charts.shapes.lines import lines
-from foundation_lab.experiments.comparison.objectives import table_of
+from foundation_lab.experiments.comparison.objectives import table_of, tightest_first
 from foundation_lab.experiments.display import named
 from foundation_lab.prose import plain
 from foundation_lab.units.formatting import count_text
@@ -25,6 +25,9 @@ if TYPE_CHECKING:
     from foundation_lab.experiments.results import Results
 
 _STYLES: Final[dict[str, tuple[str, Symbol]]] = {"met": (GOOD, "circle"), "missed": (RED, "x")}
+
+_MOST_PANELS: Final = 4
+"""The objectives that fill about one screen. The table has all of them."""
 
 _BEFORE: Final = 0.04
 _BEHIND: Final = 0.15
@@ -43,14 +46,15 @@ def chart_of(results: Results) -> Chart:
     checks = [
         (seed, check) for seed, run in zip(seeds, setting.runs, strict=True) for check in run or ()
     ]
-    cells = sorted(table.rows[0].values(), key=lambda cell: cell.verdict == "met")
-    cells = [cell for cell in cells if cell.values]
+    cells = [cell for cell in tightest_first(table.rows[0].values()) if cell.values]
     constant = [cell for cell in cells if cell.verdict == "met" and len(set(cell.values)) == 1]
     if len(constant) == len(cells):  # the distance to the limit is then all there is to see
         constant = []
     panels = [_panel(cell, checks) for cell in cells if cell not in constant]
     notes = [f"{cell.target.subject} was {cell.figure} with every seed" for cell in constant]
-    chart = lines(title, Parameter("seed", is_log=False), panels, notes=notes)
+    chart = lines(
+        title, Parameter("seed", is_log=False), panels, notes=notes, most_panels=_MOST_PANELS
+    )
     if not panels:
         return chart
     # The labels of the limits stand at the right end, so no dot must.
@@ -72,11 +76,11 @@ def _panel(cell: Cell, checks: Sequence[tuple[int, Check]]) -> Panel:
             seeds, values = zip(*sorted(points), strict=True)
             curves.append(Curve(verdict, seeds, values, kind="points", colour=_STYLES[verdict][0]))
     unknown = cell.runs - len(cell.values)
+    remark = f" ({count_text(unknown, 'run')} without a value)" if unknown else ""
     return Panel(
-        f"{count_text(unknown, 'run')} without a value" if unknown else "",
+        plain(target.subject) + target.scope + remark,
         UNITS[target.unit],
         curves,
-        quantity=plain(target.subject) + target.scope,
         limits=[Limit(limit, f"limit {target.limit_text(limit)}") for limit in target.limits],
         from_zero=target.at_least is None,  # 99 % and 100 % must not look alike
     )
