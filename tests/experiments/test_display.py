@@ -13,6 +13,7 @@ from foundation_lab.charts.drawing.marks import Points, Rule
 from foundation_lab.documents.blocks import Context, Figure, KeyFigures, Paragraph, Role
 from foundation_lab.documents.order import in_reading_order
 from foundation_lab.documents.table import Table
+from foundation_lab.experiments.comparison.time_series import successes_over_time
 from foundation_lab.experiments.gating.gate import Verdicts
 from tests.experiments.comparison.by_hand import costs, measured, over_n, served
 from tests.experiments.fault_sweep.models import kiosk
@@ -71,6 +72,11 @@ def test_only_a_browser_gets_a_chart_and_nothing_reruns(results, kind, monkeypat
     assert BeautifulSoup(results[kind]._repr_html_(), "html.parser").img
     monkeypatch.setattr("foundation_lab.experiments.display.in_document", None)
     assert results[kind].headline in str(results[kind])
+
+
+def test_chart_over_time_marks_the_warm_up(results):
+    (lane,) = successes_over_time(results["sweep"]).lanes
+    assert "warm-up" in lane
 
 
 def test_interrupted_result_says_so_in_its_plot(results):

@@ -14,6 +14,7 @@ from foundation_lab.charts.shapes.scale import first
 from foundation_lab.charts.shapes.timeline import timeline
 from foundation_lab.experiments.cells import MOST_SETTINGS
 from foundation_lab.experiments.comparison.verdicts import TimeSeries
+from foundation_lab.recording.dataframes import Backdrop
 from foundation_lab.units.clock import Clock
 from foundation_lab.units.values import PER_SECOND
 
@@ -50,7 +51,15 @@ def successes_over_time(results: Results) -> Chart | None:
         spans = [Span(*fault) for fault in kept[label][0].faults]
         panel = Panel(label, PER_SECOND, [_curve(of_seeds)], quantity="successful requests")
         rows.append(replace(panel, spans=spans, floor=top, height=_HEIGHT))
-    return timeline(_TITLE, Timeline(Clock(), period), rows, notes=notes)
+    backdrop = Backdrop(
+        period,
+        is_imported=False,
+        injected=(),
+        cleared=(),
+        has_time_unit=False,
+        warm_up=results.runs[0].warm_up,
+    )
+    return timeline(_TITLE, Timeline(Clock(), period, backdrop), rows, notes=notes)
 
 
 def _curve(of_seeds: list[TimeSeries]) -> Curve:
