@@ -182,9 +182,7 @@ class SweepView(Result):
             if len(results.runs) > MOST_SLIDER_SETTINGS:
                 limit = f"sliders need at most {MOST_SLIDER_SETTINGS} settings"
                 controls = Paragraph([limit], Role.FOOTER)
-            yield Section(
-                "Choose a setting", [controls], subtitle="the charts mark it", anchor="sliders"
-            )
+            yield Section("Choose a setting to mark in the charts", [controls], anchor="sliders")
         if results._objectives.targets:
             yield Section("", [Figure(self._objectives)], anchor="objectives")
         if grid is None or len(results.runs) <= _SMALL_GRID:

@@ -3,7 +3,7 @@ const SPOT = "position:absolute;box-sizing:border-box;pointer-events:none;border
 
 // A point gets a ring, and a row or a whole panel gets a frame.
 function spotStyle(x, y) {
-  if (y === null) return `${SPOT}inset:0`;
+  if (y === null) return `${SPOT}inset:-4px -4px -3px;width:auto;height:auto;border-radius:4px;border-color:var(--blue)`;
   const level = `${SPOT}top:auto;bottom:${100 * y}%;border-radius:11px;`;
   if (x === null) return `${level}left:0;width:100%;height:16px;border-width:1px;translate:0 50%`;
   return `${level}left:${100 * x}%;width:22px;height:22px;translate:-50% 50%`;
