@@ -10,8 +10,7 @@ from foundation_lab.charts.drawing.labels import short_labels
 from foundation_lab.charts.names import Names
 from foundation_lab.documents.blocks import Context, Figure, KeyFigure
 from foundation_lab.experiments.failures import seeds_text
-from foundation_lab.experiments.models.parameters import arguments_in
-from foundation_lab.experiments.settings import VARIANT, Masks, as_text
+from foundation_lab.experiments.settings import VARIANT
 from foundation_lab.prose import code
 from foundation_lab.recording.texts.secrets import without_secrets
 from foundation_lab.units.formatting import count_text, model_time_text
@@ -22,7 +21,6 @@ if TYPE_CHECKING:
 
     from foundation_lab.charts.drawing.chart import Chart
     from foundation_lab.experiments.results import Results, Runs
-    from foundation_lab.experiments.settings import Overrides
 
 _MOST_LIMITS: Final = 3
 """The limits that fit in the line of a context."""
@@ -30,12 +28,6 @@ _MOST_LIMITS: Final = 3
 _UNNAMED: Final = "<lambda>"
 
 _PARTIAL: Final = "Partial result"
-
-
-def changes_in(overrides: Overrides) -> tuple[str, ...]:
-    """Return the overrides of a scenario as ``path=value``, without secrets."""
-    shown = Masks().shown(arguments_in(overrides))
-    return tuple(f"{path}={as_text(value)}" for path, value in shown.items())
 
 
 def context_of(

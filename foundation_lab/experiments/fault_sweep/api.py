@@ -10,7 +10,6 @@ from typing import TYPE_CHECKING, Any, Final, cast, overload
 from foundation_lab._interface.interrupts import heeding_interrupts
 from foundation_lab._interface.suggestions import explains_options
 from foundation_lab.errors import ignoring_warnings
-from foundation_lab.experiments.display import changes_in
 from foundation_lab.experiments.experiment import Experiment, next_seeds
 from foundation_lab.experiments.fault_sweep.cells import STANDARD, Cell, Timing, cells_of, pairs_of
 from foundation_lab.experiments.fault_sweep.regression import (
@@ -31,6 +30,7 @@ from foundation_lab.experiments.fault_sweep.script import Name
 from foundation_lab.experiments.fault_sweep.search import TOLERATED, VERDICTS, Finding
 from foundation_lab.experiments.fault_sweep.session import Session
 from foundation_lab.experiments.models.function import FunctionSource
+from foundation_lab.experiments.models.parameters import changes_in
 from foundation_lab.experiments.models.source import has_parameter_for_faults, with_faults
 from foundation_lab.experiments.settings import VARIANT, listed, require_few_enough
 from foundation_lab.experiments.sweep import checked_seeds

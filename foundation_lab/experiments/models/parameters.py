@@ -10,7 +10,7 @@ from typing import Any, Final, Literal, TypeAlias
 
 from foundation_lab.errors import UnknownName, warn, warn_without_failing
 from foundation_lab.experiments.arguments import scalar
-from foundation_lab.experiments.settings import Overrides, Setting, override_texts
+from foundation_lab.experiments.settings import Masks, Overrides, Setting, as_text, override_texts
 
 Passing: TypeAlias = Literal["keyword", "position"] | None
 """How a function gets its seed; ``None`` if it takes none."""
@@ -39,6 +39,12 @@ def defaults_of(function: Callable[..., Any]) -> dict[str, Any]:
     """Return the defaults of a function's parameters, in their order."""
     parameters = inspect.signature(function).parameters.values()
     return {each.name: each.default for each in parameters if each.default is not each.empty}
+
+
+def changes_in(overrides: Overrides) -> tuple[str, ...]:
+    """Return the overrides of a scenario as ``path=value``, without secrets."""
+    shown = Masks().shown(arguments_in(overrides))
+    return tuple(f"{path}={as_text(value)}" for path, value in shown.items())
 
 
 def arguments_in(overrides: Overrides) -> dict[str, Any]:
