@@ -29,7 +29,7 @@ FLAWS = """() => {
     ...all(".fl :is(span, small, p, b)").filter((e) => leaves(box(e), box(e.closest("section")))),
     ...all(".box text:not(:empty)").filter((e) => leaves(box(e), box(e.parentNode.children[1]))),
     ...all(":is(.axis, .scale) span + span").filter((e) => meets(box(e), box(e.previousSibling))),
-    ...all(".panel, .lane").filter((e) => box(e).width < (e.closest(".named") ? 60 : 90)),
-    ...all(".panel:not(:is(.named, .bare) *), .lane").filter((e) => box(e).height < 13),
+    ...all(".panel").filter((e) => box(e).width < (e.closest(".named") ? 60 : 90)),
+    ...all(".panel:not(:is(.named, .bare) *)").filter((e) => box(e).height < 13),
   ].map((e) => e.outerHTML.slice(0, 100));
 }"""

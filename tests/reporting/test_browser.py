@@ -64,7 +64,7 @@ def test_report_fits_screens_and_paper_in_both_themes(page, recordings, tmp_path
         page.set_viewport_size({"width": width, "height": 800})
         page.emulate_media(media=media, color_scheme=scheme)
         assert page.evaluate(FLAWS) == []
-        is_dark = page.locator("#answer").evaluate(BRIGHTNESS) < 128
+        is_dark = page.locator("body").evaluate(BRIGHTNESS) < 128
         assert is_dark == ((media, scheme) == ("screen", "dark"))
 
 
@@ -122,7 +122,7 @@ def test_all_time_axes_of_a_report_share_one_zoom(page, tmp_path):
         return f"of {incident().requests['start'].is_between(start, end).sum():,},"
 
     page.locator("#appendix").click()
-    drag(page.locator("#overview .panel").last, 20.2 / 90, 49.8 / 90)
+    drag(page.locator("#overview .panel").first, 20.2 / 90, 49.8 / 90)
     assert parts() == {(20, 50)}
     assert page.locator(".count").inner_text().startswith(count(20, 50))
     for end, place in (("to", 39), ("from", 30)):
@@ -139,11 +139,9 @@ def test_all_time_axes_of_a_report_share_one_zoom(page, tmp_path):
 def test_overview_in_a_notebook_pins_the_slowest_request_of_a_window(page, recordings):
     run = recordings["depot"]
     page.set_content(lab.overview(run, stream="orders", window=10)._repr_html_())
-    page.locator(".cell", has_text="p99 and p50").locator(".panel").click(
-        position={"x": 3, "y": 20}
-    )
+    page.get_by_role("group", name="p99").click(position={"x": 3, "y": 20})
     first = run.requests.filter(pl.col("start") < 10, client="orders").sort("duration")
-    assert first["correlation_id"][-1] in page.locator("output code").inner_text()
+    assert first["correlation_id"][-1] in page.locator("output code").first.inner_text()
 
 
 def test_overview_in_a_report_shows_its_series_by_keyboard(page, tmp_path):
@@ -152,7 +150,7 @@ def test_overview_in_a_report_shows_its_series_by_keyboard(page, tmp_path):
     load = lab.overview(incident()).series.filter(metric="arrivals")["value"][0]
     window, value = page.locator("output").inner_text().splitlines()
     assert window.startswith("09:00:00")
-    assert value.startswith(f"load: {load:g}")
+    assert value.startswith(f"shop: {load:g}")
 
 
 def test_exported_notebook_is_interactive_and_follows_its_theme(page):

@@ -203,15 +203,6 @@ class Lane(NamedTuple):
         return f" in {first_few(map(code, self.runs), _MOST_RUNS)}" if self.runs else ""
 
 
-class Fault(NamedTuple):
-    """An injected fault; `start` and `end` are positions on the time axis."""
-
-    kind: str
-    service: str
-    start: Value
-    end: Value
-
-
 class Alert(NamedTuple):
     """An alert; `start` and `end` are positions on the time axis. It has no end while it fires."""
 

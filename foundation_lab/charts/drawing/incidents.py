@@ -8,31 +8,27 @@ from typing import TYPE_CHECKING, Final
 
 import polars as pl
 
-from foundation_lab.charts.drawing.chart import Alert, Fault, Lane
+from foundation_lab.charts.drawing.chart import Alert, Lane
 from foundation_lab.charts.drawing.labels import short_labels
 from foundation_lab.charts.drawing.texts import LONGEST_TITLE, LONGEST_TOOLTIP, shortened
 from foundation_lab.charts.drawing.timeline import Timeline
 from foundation_lab.charts.names import Names
 from foundation_lab.charts.palette import GREY, RED, UNUSUAL_COLOUR
-from foundation_lab.prose import CODE, code, plain
+from foundation_lab.prose import CODE, code
 from foundation_lab.recording.dataframes import Backdrop
 from foundation_lab.recording.fault_names import name_faults
 from foundation_lab.recording.fault_spans import fault_spans
 from foundation_lab.recording.sessions.absences import absences
-from foundation_lab.recording.spans import alert_spans, down_spans, merge_spans
+from foundation_lab.recording.spans import alert_spans, down_spans
 from foundation_lab.units.values import Formatter
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
     from foundation_lab.charts.drawing.chart import Chart
-    from foundation_lab.charts.drawing.marks import Value
     from foundation_lab.recording.events import Events
 
 Span = tuple[float, float]
-
-MANY_BANDS: Final = 60
-"""The number of faults above which occurrences close to each other are drawn as one band."""
 
 MAX_BANDS: Final = 240
 """A band or a gap would be invisible if it were shorter than the axis divided by this number."""
@@ -201,37 +197,3 @@ def alerts_of(timeline: Timeline) -> tuple[list[Alert], list[str]]:
     if len(alerts) < spans.height:
         return alerts, [f"the first {len(alerts):,} of {spans.height:,} alerts"]
     return alerts, []
-
-
-def faults_between(
-    run: Backdrop | None, first: float, last: float
-) -> tuple[list[Fault], list[str]]:
-    """Return the faults between two seconds by their start, and notes on those left out."""
-    if run is None or not run.injected:
-        return [], []
-    spans = bands = fault_spans(run).filter(pl.col("start") <= last, pl.col("end") >= first)
-    notes = []
-    if spans.height > MANY_BANDS:
-        bands = merge_spans(spans, ["service", "kind", "plan"], (last - first) / MAX_BANDS)
-        if bands.height < spans.height:
-            notes.append(f"{spans.height:,} faults, adjacent ones merged")
-    longest = bands.sort("duration", descending=True, maintain_order=True).head(MAX_BANDS)
-    if longest.height < bands.height:
-        notes.append(f"the longest {longest.height} of {bands.height:,} faults")
-    shown = longest.sort("start", maintain_order=True)
-    starts, ends = (shown[end].clip(first, last) for end in ("start", "end"))
-    return list(map(Fault, shown["kind"], shown["service"], starts, ends)), notes
-
-
-def label_of(faults: Sequence[Fault]) -> str:
-    """Return one line on some faults, in which each kind is named once."""
-    pairs = ((fault.kind, shortened(fault.service)) for fault in faults)
-    return shortened(plain(name_faults(pairs)), LONGEST_TITLE)
-
-
-def bands_of(faults: Sequence[Fault]) -> dict[tuple[Value, Value], str]:
-    """Return the label of each period with a fault; faults of the same period share one."""
-    at_once: dict[tuple[Value, Value], list[Fault]] = {}
-    for fault in faults:
-        at_once.setdefault((fault.start, fault.end), []).append(fault)
-    return {span: label_of(own) for span, own in at_once.items()}

@@ -118,7 +118,7 @@ def tracks_of(plot: Plot, y: Ruler) -> list[Track]:
     tracks: list[Track] = []
     for placed in plot.marks:
         mark = placed.mark
-        if not (mark.texts or mark.shows_values or isinstance(mark, Heat)):
+        if not (mark.texts or mark.shows_values):
             continue
         if isinstance(mark, Heat):
             tracks += _heat_tracks(mark, placed, x, y)

@@ -107,7 +107,8 @@ class Frame:
         outlines = [np.stack([xs[0, run], ys[0, run]]) for run in runs]
         is_steps = isinstance(line, Steps)
         path = "".join(_path(x, y, is_steps=is_steps) for x, y in outlines)
-        drawn = self._stretched(elements.stroke(path, line.colour, line.width, line.dash))
+        stroke = elements.stroke(path, line.colour, line.width, line.dash) if line.width else ""
+        drawn = self._stretched(stroke)
         if line.is_filled:
             closed = (self._down_to_zero(*outline) for outline in outlines)
             path = "".join(_path(x, y, is_steps=is_steps) for x, y in closed)

@@ -12,7 +12,7 @@ each view has a script in `charts/page/assets`. Reports are built from the same 
 - `live`: a running simulation, with data from `live_requests`.
 - `incidents`: the incident timeline.
 - `resources`: the queues of a SimPy model.
-- `windows`, `panels`: the time axis and the HTML parts that these share.
+- `windows`: the windows of time that these share.
 """
 
 from foundation_lab.documents.view import View

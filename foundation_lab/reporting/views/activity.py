@@ -15,6 +15,7 @@ from foundation_lab.analytics.streams.ledger import items_of
 from foundation_lab.analytics.usage.reading import Usage, is_too_large
 from foundation_lab.measures.items import Items, State
 from foundation_lab.recording.call_roles import kinds_with_role, resource_kinds
+from foundation_lab.recording.fault_spans import fault_spans
 from foundation_lab.recording.spans import breaker_spans
 from foundation_lab.recording.storage.row_numbers import codes_among
 from foundation_lab.recording.unfinished_calls import with_unfinished_calls
@@ -25,7 +26,6 @@ from foundation_lab.telemetry.pattern import StoredName
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from foundation_lab.charts.drawing.chart import Fault
     from foundation_lab.charts.drawing.scales import Numbers
     from foundation_lab.recording.recording import Recording
     from foundation_lab.reporting.views.windows import Windows
@@ -191,11 +191,11 @@ def with_groups(
     return Activity(services, arrows, found.total - len(found.services) + len(services))
 
 
-def add_states(
-    recording: Recording, services: list[Service], faults: list[Fault], windows: Windows
-) -> None:
+def add_states(recording: Recording, services: list[Service], windows: Windows) -> None:
     """Note the windows in which a fault was on, or a breaker was not closed, however briefly."""
-    spans = [(each._asdict(), each.kind, "fault") for each in faults]
+    first, last = windows.edges[[0, -1]]
+    faults = fault_spans(recording).filter(pl.col("start") <= last, pl.col("end") >= first)
+    spans = [(each, each["kind"], "fault") for each in faults.to_dicts()]
     if "foundation.circuit_breaker.state_change" in recording.counts:
         states = breaker_spans(recording).filter(pl.col("state") != "closed")
         spans += [(each, each["state"], "open") for each in states.to_dicts()]

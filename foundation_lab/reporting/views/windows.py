@@ -1,4 +1,4 @@
-"""The time axis of a view: its windows, tick labels and fault bands."""
+"""The windows of time in which a view counts."""
 
 from __future__ import annotations
 
@@ -6,27 +6,22 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 import numpy as np
 
-from foundation_lab.charts.drawing.chart import Fault, RunTime
-from foundation_lab.charts.drawing.incidents import bands_of, faults_between, label_of
 from foundation_lab.charts.drawing.scales import Numbers, Scale, round_step
-from foundation_lab.charts.page.rulers import time_ticks
 from foundation_lab.measures.items import DECIMALS
 from foundation_lab.measures.measure import measure
 from foundation_lab.measures.periods import windows_between
 from foundation_lab.measures.study import Study
-from foundation_lab.recording.dataframes import backdrop_of
-from foundation_lab.reporting.views.panels import stripe, x_axis
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
+    from collections.abc import Mapping
 
     from foundation_lab.measures.items import Items
-    from foundation_lab.recording.events import Events
     from foundation_lab.units.clock import Clock
 
 Row: TypeAlias = dict[str, Any]
 
-_TICKS: Final = 5
+_DIGITS: Final = 6
+"""Values are rounded to this many decimals before a comparison, which float errors must not tip."""
 
 
 class Windows:
@@ -68,27 +63,7 @@ class Windows:
         """Return a time as the sentences of an investigation write it."""
         return self.clock.text(float(seconds))
 
-    def axis(self) -> str:
-        """Return the labels of round times."""
-        return x_axis(time_ticks(RunTime(self.clock, self.begin, self.begin + self.span), _TICKS))
 
-    def band(self, start: float, end: float, title: str, style: str = "band") -> str:
-        """Return a period as a band with a tooltip."""
-        return stripe(self.scale.share(start), self.scale.share(end), title, style)
-
-    def faults(self, recording: Events) -> list[Fault]:
-        """Return the faults that a chart of this period would show."""
-        faults, _ = faults_between(backdrop_of(recording), self.begin, self.begin + self.span)
-        return faults
-
-    def bands(self, faults: Sequence[Fault]) -> str:
-        """Return the bands of `faults`."""
-        return "".join(
-            self.band(float(start), float(end), text)
-            for (start, end), text in bands_of(faults).items()
-        )
-
-
-def fault_legend(faults: Sequence[Fault]) -> list[tuple[str, str]]:
-    """Return the entry of a legend that names the faults, if there are any."""
-    return [("var(--band)", f"fault on: {label_of(faults)}")] if faults else []
+def settled(values: Numbers) -> Numbers:
+    """Return values without float errors, so that equal ones are equal on every machine."""
+    return values.round(_DIGITS)

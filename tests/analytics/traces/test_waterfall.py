@@ -134,18 +134,14 @@ def test_imported_time_is_not_split(recording):
 
 def test_time_in_a_service_that_does_not_declare_its_jobs_is_not_split():
     class Oven(CustomService):
-        def __init__(self, sim):
-            super().__init__(sim, "oven")
-            self.baked = sim.process(self._bake())
-
-        def _bake(self):
-            yield from self.work(3)
-
-        def request(self):
-            yield self.baked
+        def main(self):
+            while True:
+                job = (yield from self.wait_for_jobs())[0]
+                yield from self.work(3)
+                job.finish()
 
     sim = Simulation(seed=1)
-    sim.process(request(sim, "web", Oven(sim).request))
+    sim.process(request(sim, "web", Oven(sim, "oven").request))
     sim.run()
     found = drawn(sim.recording)
     assert [phase for phase, *_ in found.spans[1].parts] == [Phase.EITHER]

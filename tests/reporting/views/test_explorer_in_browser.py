@@ -16,7 +16,7 @@ from foundation_lab.units.formatting import duration_text
 from tests.analytics.traces.reading import drawn
 from tests.reporting.chromium import CHROMIUM, FLAGS, FLAWS, NEEDS_CHROMIUM
 from tests.reporting.pages import ATTACK
-from tests.reporting.views.reading import opacities, parsed, pasted
+from tests.reporting.views.reading import pasted
 from tests.reporting.views.recordings import shop
 from tests.reporting.worlds import imported_incident, incident
 
@@ -83,6 +83,16 @@ def listed_ids(page):
 
 def selection(page):
     return page.locator(".filter code").inner_text()
+
+
+def cells(page):
+    """Return the colour, the start as a share of the axis, and the row of each run of cells."""
+    paths = page.locator(".mark").first.locator("path").all()
+    return {
+        (path.get_attribute("fill"), float(start), int(row))
+        for path in paths
+        for start, row in re.findall(r"M([\d.]+) (\d+)", path.get_attribute("d"))
+    }
 
 
 def drag(panel, start, end):
@@ -198,7 +208,7 @@ def test_explorer_fits_a_phone(page):
 
 def test_dragging_selects_the_requests_that_the_filter_returns(page):
     page.set_content(views.explore(incident()).page())
-    box = page.locator(".select").first.bounding_box()
+    box = page.locator(".panel").first.bounding_box()
     page.mouse.move(box["x"] + box["width"] * 29 / 90, box["y"] + 20)
     page.mouse.down()
     page.mouse.move(box["x"] + box["width"] * 11 / 90, box["y"] + 20)
@@ -230,8 +240,7 @@ def test_click_on_an_incident_selects_its_period(page):
 def test_filter_shows_the_requests_that_its_line_of_python_returns(page):
     recording = shop()
     page.set_content(views.explore(recording).page())
-    panels = page.locator(".select svg")
-    whole = panels.evaluate_all("(all) => all.map((e) => e.innerHTML)")
+    whole = cells(page)
     for index in (2, 3, 5):
         page.locator(".only").select_option(index=index)
         rows = pasted(selection(page))
@@ -243,13 +252,9 @@ def test_filter_shows_the_requests_that_its_line_of_python_returns(page):
         assert len(listed) == 8
 
     page.locator(".only").select_option(index=2)  # checkouts, which are the slowest
-    heat = parsed(panels.first.evaluate("(e) => e.outerHTML"))[0]
-    cells = opacities(heat, "busy") > 0
-    everything = opacities(parsed(views.explore(recording).body).find(".//svg"), "busy") > 0
-    assert (cells[:6] == everything[:6]).all()
-    assert (cells[:6].any(), cells[6:].any(), everything[6:].any()) == (True, False, True)
+    assert cells(page) == {cell for cell in whole if cell[2] < 6} != whole
     page.locator(".only").select_option(index=0)
-    assert panels.evaluate_all("(all) => all.map((e) => e.innerHTML)") == whole
+    assert cells(page) == whole
 
 
 def long_trace():
@@ -285,15 +290,15 @@ def test_waterfall_shows_the_main_calls_at_their_times_and_its_rows_fold(page):
 def test_failed_only_draws_the_failures_instead_of_the_successes(page):
     page.set_content(views.explore(incident()).page())
     page.get_by_label("failed only").check()
-    heat = parsed(page.locator(".select svg").first.evaluate("(e) => e.outerHTML"))[0]
-    starts = incident().requests.filter(pl.col("outcome") != "ok")["start"]
-    assert set(opacities(heat, "bad").nonzero()[1]) == set(windows_of(incident()).of(starts))
-    assert not opacities(heat, "busy").any()
+    colours, starts, _ = zip(*cells(page), strict=True)
+    first = incident().requests.filter(pl.col("outcome") != "ok")["start"].min()
+    assert set(colours) == {"var(--bad)"}
+    assert 90 * min(starts) == pytest.approx(first, abs=windows_of(incident()).width)
 
 
 def test_outputs_of_a_notebook_do_not_share_their_selection(page):
     page.set_content(2 * views.explore(incident()).output())
-    drag(page.locator(".select").first, 11 / 90, 29 / 90)
+    drag(page.locator(".panel").first, 11 / 90, 29 / 90)
     lines = page.locator(".filter code").all_inner_texts()
     assert ["is_between" in line for line in lines] == [True, False]
 

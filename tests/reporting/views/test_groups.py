@@ -24,9 +24,9 @@ def shown(at):
 
 def lanes(view):
     """Return the numbers of each lane by its label."""
-    (grid,) = of_class(parsed(view.body), "lanes")
-    labels = zip(grid.findall("span"), grid.findall("small"), strict=False)
-    return {name.text: view.data["services"][int(load.get("data-load"))] for name, load in labels}
+    strips = of_class(parsed(view.body), "strip")
+    names = [strip.find(".//*[@class='captions']//b").text for strip in strips]
+    return dict(zip(names, map(view.data["services"].get, view.data["lanes"]), strict=True))
 
 
 def boxes(view):

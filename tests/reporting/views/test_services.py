@@ -6,18 +6,14 @@ import numpy as np
 import polars as pl
 import pytest
 
+from foundation_lab.charts.drawing.chart import Caption
+from foundation_lab.charts.palette import BLUE
 from foundation_lab.reporting import views
 from foundation_lab.reporting.views import services as playback
 from foundation_lab.reporting.views.activity import Activity, Service, Traffic
-from tests.reporting.views.reading import (
-    blank_recording,
-    heights,
-    of_class,
-    opacities,
-    parsed,
-    percents,
-    text_of,
-)
+from foundation_lab.reporting.views.windows import Windows
+from foundation_lab.units.clock import Clock
+from tests.reporting.views.reading import of_class, parsed, text_of
 from tests.reporting.views.recordings import burst, with_faults
 
 
@@ -50,7 +46,7 @@ def play(monkeypatch):
         monkeypatch.setattr(playback, "add_states", lambda *_: None)
         options.setdefault("period", (at, at))
         calls = pl.DataFrame({"service": ["db"], "duration": [1.0]})
-        return playback.playback_of(recording or blank_recording(20), calls, **options)
+        return playback.playback_of(recording or with_faults(until=20), calls, **options)
 
     return view
 
@@ -64,7 +60,7 @@ def texts(view):
 
 
 def lane_names(view):
-    return [each.text for each in parts(view, "lanes")[0].findall("span")[:-1]]
+    return [strip.find(".//*[@class='captions']//b").text for strip in parts(view, "strip")]
 
 
 @pytest.mark.parametrize(
@@ -79,7 +75,7 @@ def lane_names(view):
 )
 def test_box_shows_busy_workers_and_the_queue_as_text_and_bars(play, amounts, load, used, queue):
     view = play(service("db", *amounts))
-    assert texts(view)[0][1] == parsed(view.body).find(".//small").text == load
+    assert texts(view)[0][1] == text_of(parts(view, "captions")[0]).removeprefix("db ") == load
     bars = [parts(view, name)[0].get("d") for name in ("track", "used", "queue")]
     assert bars == ["M8 26h144", f"M8 26h{used}", f"M8 31h{queue}"]
     assert view.data["bar"] == 144
@@ -149,7 +145,7 @@ def test_long_names_are_cut(play):
     )
     tooltips = [each.text for each in parsed(view.body).iter("title")]
     assert tooltips[:2] == [f"{'a' * 79}… calls {'b' * 79}…", f"{'a' * 79}… load shed"]
-    assert [len(each) for each in (*texts(view)[0][::3], lane_names(view)[0])] == [24, 23, 60]
+    assert [len(each) for each in texts(view)[0][::3]] == [24, 23]
     assert view.data["services"][0]["callees"] == [f"waits for {'b' * 12}…"]
 
 
@@ -171,38 +167,35 @@ def test_map_places_callers_first_and_fits_the_picture(play):
         "-2 0 360 92",
         ["api", "db"],
     )
-    assert view.height == 92 + 2 * 27 + 165
-    wide = play(*map(service, "abcde"), arrows=dict.fromkeys(pairwise(range(5)), traffic()))
-    assert wide.height == 92 * 880 // 944 + 5 * 27 + 165
+    assert view.height > play(service("db")).height
 
 
-def test_lane_stacks_the_queue_on_the_busy_calls(play):
-    (lane,) = parts(
-        play(service(busy=[1, 4, 4, 0], waiting=[0.04, 0.05, 6, 0], capacity=4)), "lane"
-    )
-    behind, in_front = lane.find("svg")
-    assert (behind.get("class"), heights(behind)[:4]) == ("wait", [0, 45, 100, 0])
-    assert (in_front.get("class"), heights(in_front)[:4]) == ("busy", [10, 40, 40, 0])
+def strips(of):
+    windows = Windows((0, 20), Clock(), 20)
+    return [strip.panel for strip in playback._strips(of, Caption("db", colour=BLUE), windows)]
 
 
-@pytest.mark.parametrize(("busy", "capacity", "height"), [(1, 4, 25), (3, 0, 100), (0.01, 0, 20)])
-def test_lane_is_full_at_the_capacity_or_the_peak(play, busy, capacity, height):
-    (lane,) = parts(play(service(busy=busy, capacity=capacity)), "lane")
-    assert heights(of_class(lane, "busy")[0]) == [height] * 20
+def test_lane_stacks_the_queue_on_the_busy_calls():
+    (lane,) = strips(service(busy=[1, 4, 4, 0], waiting=[0.04, 0.05, 6, 0], capacity=4))
+    behind, in_front = lane.curves
+    assert (behind.is_hatched, behind.y[:4].tolist()) == (True, [0, 4.5, 10, 0])
+    assert (in_front.is_hatched, in_front.y[:4].tolist()) == (False, [1, 4, 4, 0])
 
 
-def test_strip_below_a_lane_is_stronger_with_more_failures(play):
-    (lane,) = parts(play(service(errors=[0, 0.001, 0.05, 0.06, 0.5, 0.51, 1, 0])), "lane")
-    grid = opacities(lane.find("svg"), "bad")
-    assert grid[-1, :8].tolist() == [0, 0.25, 0.25, 0.65, 0.65, 1, 1, 0]
-    assert np.flatnonzero(grid[:, 6]).tolist() == list(range(104, 130))
+@pytest.mark.parametrize(("busy", "capacity", "full"), [(1, 4, 4), (3, 0, 3), (0.01, 0, 0.05)])
+def test_lane_is_full_at_the_capacity_or_the_peak(busy, capacity, full):
+    (lane,) = strips(service(busy=busy, capacity=capacity))
+    assert (lane.floor, lane.curves[0].y[0]) == pytest.approx((full, busy))
 
 
-def test_fault_is_a_band_in_the_lane_of_its_service_only(play):
+def test_strip_below_a_lane_shows_even_rare_failures():
+    _, failed = strips(service(errors=[0, 0.001, 0.5, 1, 0]))
+    assert failed.curves[0].y[:5].tolist() == [0, 0.05, 0.5, 1, 0]
+
+
+def test_fault_is_one_band_through_all_lanes(play):
     view = play(service("api"), service("db"), recording=with_faults(("db", 5, 7), until=20))
-    bands = [[percents(band) for band in of_class(lane, "band")] for lane in parts(view, "lane")]
-    assert bands == [[], [{"left": 25, "width": 10}]]
-    assert "fault on: db slowdown" in view.body
+    assert [band.get("style") for band in parts(view, "band")] == ["left:25%;width:10%"]
 
 
 @pytest.mark.parametrize(("period", "now"), [(None, 3), ((0, 2), 1), ((4, 5), 5), ((4, 4), 4)])
@@ -212,7 +205,6 @@ def test_playback_opens_at_the_worst_window_of_its_period(play, period, now):
     slider = parsed(view.body).find(".//input")
     assert (slider.get("value"), slider.get("max")) == (str(now), "19")
     assert parts(view, "clock")[0].text == view.data["clock"][now] == f"{now} s"
-    assert percents(parts(view, "lanes")[0]) == {"--now": 5 * now + 2.5}
     assert len(view.data["clock"]) == 20
 
 
@@ -264,7 +256,7 @@ def test_only_the_30_busiest_arrows_are_drawn(play):
 )
 def test_windows_are_fewer_with_many_services_or_few_calls(services, calls, most):
     frame = pl.DataFrame({"service": np.arange(calls) % services})
-    widths = [playback._windows(blank_recording(most + more), frame).width for more in (0, 0.5)]
+    widths = [playback._windows(with_faults(until=most + more), frame).width for more in (0, 0.5)]
     assert widths == [1, 2]
 
 

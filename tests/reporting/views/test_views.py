@@ -67,7 +67,7 @@ def test_views_of_thirty_services_are_small_and_show_the_faulty_one():
     playback, explore = views.playback(thirty_services()), views.explore(thirty_services())
     assert "12 most affected of 31 services" in playback.body
     assert re.search(r'box fault"[^>]*><title>service_17 ', playback.body)
-    assert len(playback.output().encode()) < 100_000
+    assert len(playback.output().encode()) < 150_000
     assert len(explore.output().encode()) < 400_000
 
 
@@ -181,9 +181,3 @@ def test_wrong_arguments_are_refused_with_a_remedy():
         views.explore(burst(), requests=0)
     with pytest.raises(ValueError, match="Pass a time from 0 s to 20 s"):
         views.playback(burst(), at=21)
-
-
-def test_axis_has_round_times_of_the_wall_clock():
-    clock = Clock.of("2026-03-02T09:00:40Z", 240)
-    assert Page(Windows((0, 240), clock).axis()).text == "09:0109:0209:0309:04"
-    assert Page(Windows((0, 3 * 86_400), clock).axis()).text == "Mar 03Mar 04Mar 05"

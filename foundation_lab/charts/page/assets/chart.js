@@ -56,7 +56,8 @@ function chart(view, data) {
     const periods = data.periods.filter(([start, end]) => (start === end
       ? WIDTH * stop.left - Math.max(slack, 0) <= start && start <= WIDTH * stop.right + slack
       : start < WIDTH * stop.right && WIDTH * stop.left < end));
-    const lines = [...(stop.lines.length ? stop.lines : [stop.absent]), ...new Set(periods.map((each) => each[2]))];
+    const own = view.describe?.(stop) ?? (stop.lines.length ? stop.lines : [stop.absent]); // see `explore.js`
+    const lines = [...own, ...new Set(periods.map((each) => each[2]))];
     tip.replaceChildren(element("b", {}, stop.heading), element("span", {}, lines.join("\n")));
 
     const [left, right] = [stop.left, stop.right].map((share) => clamp(visibleAt(share), 1));

@@ -38,10 +38,30 @@ function listedRequest([entry, window, filters, started, took, failure, spent], 
   return { place, window, failure, isIn, row: () => (made ??= make()) };
 }
 
+// Returns a function that draws the requests of a filter, or their failures, in place of the marks.
+function redrawer(view, data, shares) {
+  const [heat, rates] = all(view, ".mark"), heading = view.querySelector(".above b"), usual = heading.textContent;
+  const top = all(view, ".scale")[1].lastChild, remark = heading.nextElementSibling, usualRemark = remark.textContent;
+  const area = (paths, height) => `<svg viewBox="0 0 1 ${height}" preserveAspectRatio="none">${paths}</svg>`;
+  const box = (first, end, y, height) => `M${shares[first]} ${y}H${shares[end]}v${height}H${shares[first]}z`;
+  return (filter, failedOnly) => {
+    const rows = filter.shades[+failedOnly], colour = failedOnly ? "bad" : "blue";
+    const cells = (shade) => rows.flatMap((row, y) => [...row.matchAll(`${shade}+`)].map(
+      (run) => box(run.index, run.index + run[0].length, y, 1))).join("");
+    const shaded = (opacity, n) => `<path d="${cells(n + 1)}" opacity="${opacity}" fill="var(--${colour})"/>`;
+    heat.innerHTML = area(data.opacities.map(shaded).join(""), rows.length); // these are only numbers
+    rates.innerHTML = area(`<path d="${filter.rates.map((rate, n) => box(n, n + 1, 100, -rate)).join("")}" fill="var(--bad)"/>`, 100);
+    heading.textContent = failedOnly ? "Duration of failures" : usual;
+    remark.textContent = failedOnly ? "" : usualRemark;
+    top.textContent = filter.top;
+  };
+}
+
 function explore(view, data) {
   const count = data.total.length, [from, to, only] = all(view, "select"), { edges } = data;
-  const failedOnly = view.querySelector("input"), panels = all(view, ".select");
-  const brushes = panels.map((panel) => panel.appendChild(element("i")));
+  const failedOnly = view.querySelector("input"), ROUNDING = 1e-9;
+  const shares = edges.map((edge) => (edge - edges[0]) / (edges[count] - edges[0] || 1));
+  const windowAt = (share) => clamp(shares.findLastIndex((each) => each <= share), count - 1);
   const list = view.querySelector(".requests"), heading = list.firstChild;
   const requests = data.requests.map((each, place) => listedRequest(each, place, data));
   data.waterfalls.forEach((each, entry) => each && waterfalls.set(codeOf(entry, data), () => waterfall(each[0], data)));
@@ -50,30 +70,20 @@ function explore(view, data) {
     to.add(new Option(data.clock[n + 1], n));
   }
 
-  const [heatPanel, failurePanel] = panels; // a report has only the list
-  const heat = heatPanel ? all(heatPanel, "path") : [], failures = failurePanel?.querySelector("svg") ?? {};
-  const top = failurePanel?.previousSibling.lastChild ?? {};
-  const cells = (rows, shade) => rows.flatMap((row, y) => [...row.matchAll(`${shade}+`)].map(
-    (run) => `M${run.index} ${y}H${run.index + run[0].length}v1H${run.index}z`)).join("");
+  const redraw = data.shades && redrawer(view, data, shares); // a report has only the list
   let filter = data;
   function chooseFilter() {
     filter = data.filters[only?.selectedIndex - 1] ?? data;
-    heat.forEach((path, n) => {
-      path.setAttribute("d", cells(filter.shades[+failedOnly.checked], n + 1));
-      path.setAttribute("class", failedOnly.checked ? "bad" : "busy");
-    });
-    view.classList.toggle("failed-only", failedOnly.checked);
-    failures.innerHTML = filter.area; // a path that Python drew; it has no text
-    top.textContent = filter.top;
+    redraw?.(filter, failedOnly.checked);
     select(+from.value, +to.value);
   }
+  view.describe = ({ left, right }) => {
+    const [total, failed] = [filter.total, filter.failed].map((each) => each[windowAt((left + right) / 2)].toLocaleString("en"));
+    return [`${total} started, of which ${failed} ${data.failures}`];
+  };
 
   function select(one, other) {
     const first = (from.value = Math.min(one, other)), end = (to.value = Math.max(one, other)) + 1;
-    for (const brush of brushes) {
-      brush.className = end - first < count ? "brush" : "";
-      brush.style = `left:${(100 * first) / count}%;width:${(100 * (end - first)) / count}%`;
-    }
     const isSelected = (request) => first <= request.window && request.window < end
       && (filter === data || request.isIn(only.selectedIndex - 1)) && (!failedOnly.checked || request.failure);
     const listed = requests.filter(isSelected).slice(0, data.shown);
@@ -96,31 +106,18 @@ function explore(view, data) {
     view.querySelector(".filter").replaceChildren(codeLine(code));
   }
 
-  const shares = edges.map((edge) => (edge - edges[0]) / (edges[count] - edges[0] || 1)), ROUNDING = 1e-9;
   const announce = linkZoom(view, (left, span, [start, end] = [left, left + span]) => select( // the windows that it touches
-    clamp(shares.findLastIndex((share) => share <= start + ROUNDING), count - 1),
-    clamp(shares.findLastIndex((share) => share < end - ROUNDING), count - 1)), [edges[0], edges[count]]);
+    windowAt(start + ROUNDING), windowAt(end - ROUNDING)), [edges[0], edges[count]]);
   function selectAndZoom(one, other) {
     select(one, other);
     announce(shares[from.value], shares[+to.value + 1] - shares[from.value] || 1);
-  }
-  let anchor;
-  for (const panel of panels) {
-    panel.onpointerdown = (event) => {
-      panel.setPointerCapture(event.pointerId);
-      select((anchor = windowAt(event, count)), anchor);
-    };
-    panel.onpointermove = (event) => {
-      if (panel.hasPointerCapture(event.pointerId)) select(anchor, windowAt(event, count));
-    };
-    // Only at the end of a drag, since views above this one may change their height.
-    panel.onlostpointercapture = () => selectAndZoom(+from.value, +to.value);
   }
   from.onchange = to.onchange = () => selectAndZoom(+from.value, +to.value);
   failedOnly.onchange = chooseFilter;
   if (only) only.onchange = chooseFilter;
   view.querySelector(".bar button").onclick = () => selectAndZoom(0, count - 1);
-  select(0, count - 1);
+  to.value = count - 1;
+  chooseFilter();
 }
 
 forViews((view, data) => data.edges, explore);

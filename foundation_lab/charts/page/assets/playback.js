@@ -1,12 +1,17 @@
 function playback(view, data) {
-  const slider = view.querySelector("input"), [button, out] = all(view, "button");
-  const count = data.clock.length, showPart = zoomer(view, out, data.clock, 1 / count);
+  const slider = view.querySelector("input"), button = view.querySelector("button"), count = data.clock.length;
+  const cursor = element("i", { className: "now" }), layer = element("div", { className: "zoom" }, element("div", {}, cursor));
+  view.querySelector(".stack").prepend(element("div", { className: "bands" }, layer));
+  all(view, ".strip .captions span").forEach((caption, n) => {
+    caption.replaceChildren(caption.firstChild, " ", element("small"));
+    caption.lastChild.dataset.load = data.lanes[n];
+  });
   let from = 0, span = 1;
   function show(now) {
     const at = (values) => values[now % values.length];
     slider.value = now;
     view.querySelector(".clock").textContent = slider.ariaValueText = data.clock[now];
-    view.querySelector(".lanes").style.setProperty("--now", `${(100 * ((now + 0.5) / count - from)) / span}%`);
+    cursor.style.left = `${50 * (data.bounds[now] + data.bounds[now + 1])}%`;
     for (const text of all(view, "[data-load]")) {
       const { busy, capacity, waiting } = data.services[text.dataset.load];
       text.textContent = at(busy) + (at(capacity) ? `/${at(capacity)} busy` : " in progress")
@@ -37,18 +42,14 @@ function playback(view, data) {
     if (timer && +slider.value === count - 1) show(0);
   };
   slider.oninput = () => show(+slider.value);
-  const windowOf = (share) => clamp(Math.floor(count * (from + span * share)), count - 1);
-  for (const lane of all(view, ".lane")) {
-    lane.append(element("div", { className: "zoom" }, element("div", {}, ...lane.children)));
-    lane.onpointerdown = lane.onpointermove = (event) => { if (event.buttons) show(windowOf(shareAt(event))); };
-  }
-  function follow(...part) {
-    showPart(...([from, span] = part));
+  const windowOf = (share) => clamp(data.bounds.findLastIndex((each) => each <= from + span * share), count - 1);
+  for (const panel of all(view, ".panel")) panel.addEventListener("pointerdown", (event) => show(windowOf(shareAt(event))));
+  linkZoom(view, (...part) => {
+    [from, span] = part;
     const isVisible = windowOf(0) < slider.value && slider.value < windowOf(1);
     show(isVisible || span === 1 ? +slider.value : windowOf(0.5));
-  }
-  const announce = linkZoom(view, follow);
-  out.onclick = () => { follow(0, 1); announce(0, 1); };
+  }, data.zoom?.seconds);
+  show(+slider.value);
 }
 
-forViews((view, data) => data.services, playback);
+forViews((view, data) => data.lanes, playback);

@@ -11,7 +11,6 @@ function shareAt(event, area = event.currentTarget) {
   const { left, width } = area.getBoundingClientRect();
   return clamp((event.clientX - left) / width, 1);
 }
-const windowAt = (event, count) => Math.min(Math.floor(count * shareAt(event)), count - 1);
 
 // Replaces the picture in a notebook by the HTML within it, out of reach of other styles.
 function unpack(host) {
@@ -57,29 +56,14 @@ function codeLine(text) {
 function linkZoom(view, follow, seconds) {
   const page = pageOf(view), [first, last] = seconds ?? [];
   page.addEventListener("fl-zoom", ({ detail }) => {
-    if (detail.view === view) return;
+    if (detail.follow === follow) return;
     if (!seconds || !detail.times || detail.span === 1) return follow(detail.from, detail.span, detail.period);
     const [from, to] = detail.times.map((time) => clamp((time - first) / (last - first), 1));
     return from < to ? follow(from, to - from) : follow(0, 1);
   });
   return (from, span) => {
     const times = seconds && [from, from + span].map((share) => first + share * (last - first));
-    page.dispatchEvent(new CustomEvent("fl-zoom", { detail: { view, from, span, times } }));
-  };
-}
-
-// Returns a function that shows a part of an axis, whose windows have the width `share`.
-function zoomer(view, out, clock, share, ticks = 6) {
-  const axes = all(view, ".axis"), whole = axes.map((axis) => [...axis.children]);
-  return (from, span) => {
-    view.style = `--left:${(-100 * from) / span}%;--width:${100 / span}%`;
-    const place = (n) => (n * share - from) / span;
-    const step = [1, 2, 5, 10, 20, 30, 60].find((each) => ticks * each * share > span);
-    const isTick = (n) => n % step === 0 && Math.abs(place(n) - 0.5) <= 0.501;
-    const tick = (text, n) => element("span", { style: `left:${100 * place(n)}%` }, text);
-    out.hidden = span === 1;
-    const labels = () => clock.flatMap((text, n) => (isTick(n) ? [tick(text, n)] : []));
-    axes.forEach((axis, n) => axis.replaceChildren(...(out.hidden ? whole[n] : labels())));
+    page.dispatchEvent(new CustomEvent("fl-zoom", { detail: { follow, from, span, times } }));
   };
 }
 
