@@ -54,6 +54,9 @@ _MARGINS: Final = Margins(left=80, right=24, top=90, bottom=50)
 _BEND: Final = 0.4
 """How far from its sender's lifeline an arrow runs down, as a share of the gap to the next."""
 
+_LEAST_COLUMNS: Final = 1.5
+"""A single lifeline stands left of the middle, since its texts are on its right."""
+
 _ABOVE_NAMES: Final = 16
 """The pixels above a diagram whose title is the heading of its section."""
 
@@ -146,6 +149,7 @@ class _Drawing:
         self.bottom = self.heights[-1] + 0.7
         self.columns = max(len(self.places), 1)  # an exception may come before any agent
         self.middle = (self.columns - 1) / 2
+        self.width = max(self.columns, _LEAST_COLUMNS)
         self.texts: list[Label] = []
         self.points: dict[str, list[tuple[Any, ...]]] = defaultdict(list)
 
@@ -167,7 +171,7 @@ class _Drawing:
             elif row.kind in {"down", "up"}:
                 self._outage(index)
         lifelines = Axis(
-            range=(-0.5, self.columns - 0.5),
+            range=(-0.5, self.width - 0.5),
             ticks=range(self.columns),
             grid=translucent(GREY, 0.6),
             is_labelled=False,
@@ -201,11 +205,11 @@ class _Drawing:
         """
         widths = [0.0]
         for text in self.texts:
-            left = (cast("float", text.at.x) + 0.5) / self.columns
+            left = (cast("float", text.at.x) + 0.5) / self.width
             rooms = {"left": 1 - left, "right": left, "center": 2 * min(left, 1 - left)}
             widths.append((text_width(text.text) + abs(text.at.right)) / rooms[text.side])
         names = [text_width(self._short(name)) for name in self.places]
-        for_names = max(names, default=0) * self.columns
+        for_names = max(names, default=0) * self.width
         return round(max(min(max(widths), _MOST_FOR_TEXTS), for_names))
 
     def _short(self, name: str) -> str:
