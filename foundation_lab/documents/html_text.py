@@ -20,6 +20,9 @@ _UNIT: Final = r"(?:%|(?:[mµ]?s|min|h|d)\b)"
 BEFORE_UNIT: Final = re.compile(rf"(?<=\d) (?={_UNIT})")
 _QUANTITY: Final = re.compile(rf"\d[\d.,–]* {_UNIT}")
 _CALL: Final = re.compile(r"\w\(.*\)|^foundation-lab |^yield ")
+_BETWEEN_WORDS: Final = re.compile(r"(?<=[_.])(?=[a-zA-Z])")
+_LONGEST_UNBROKEN: Final = 26
+"""The characters of a verdict that fit in one line on a phone."""
 
 
 def _ink(name: str, colour: str) -> str:
@@ -105,6 +108,8 @@ class Style:
         if _CALL.search(name):
             return f"<code{self.look('call')}>{escaped(name)}</code>"
         start, own, end = map(escaped, self.names.parts(name))
+        if self.is_page and len(name) > _LONGEST_UNBROKEN:
+            start, own, end = (_BETWEEN_WORDS.sub("<wbr>", part) for part in (start, own, end))
         shared = self.look("shared")
         start, end = (part and f"<span{shared}>{part}</span>" for part in (start, end))
         look = self.look("name" if tag == "code" or not self.is_page else "named")
