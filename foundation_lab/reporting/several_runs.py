@@ -29,6 +29,7 @@ from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.time_units import formatter_of
 from foundation_lab.reporting.plotting import plot
 from foundation_lab.reporting.run_report.source import cautions_on_recording
+from foundation_lab.reporting.views.offered import waterfalls_in
 from foundation_lab.units.formatting import first_few
 from foundation_lab.units.values import TEXT, TIME
 
@@ -67,7 +68,7 @@ def side_by_side(given: Mapping[Any, Any]) -> Document:
     sections = [
         Section("", answer, anchor="answer", tone="bad" if is_trouble else "neutral"),
         Section("", [_whole_runs(metrics, list(runs)), _objectives_sheet(recordings)]),
-        Section("Runs", _origins(recordings)),
+        Section("Runs", [*_origins(recordings), *waterfalls_in(overview, [*runs.values()])]),
     ]
     title = system_of(runs.values()) or f"Runs: {first_few(runs, _NAMED_IN_TITLE)}"
     return Document(title, display.with_evidence(sections, overview))

@@ -78,9 +78,12 @@ def rows_of(trace: Trace, horizon: float) -> list[Row]:
     """Return the rows of a trace in a run that ended at `horizon`, each below its parent."""
     whole = trace.whole
     top = Row(whole, whole.start, min(whole.end, horizon), _forest(trace.legs, horizon))
-    for row in _below(top):
+    every = _below(top)
+    for row in every:
         _divide(row)
-    for row in reversed([top, *_below(top)]):  # a row is folded after those within it
+    for row in reversed([top, *every]):  # a row is folded after those within it
+        if not row.children:
+            continue
         if row.leg.role == "session" and row is not top and top.children != [row]:
             _fold_messages(row)
         row.children = sorted(
@@ -135,7 +138,7 @@ def _below(top: Row) -> list[Row]:
 def _divide(row: Row) -> None:
     """Find the parts of a row. Those of its children that are only its own waits disappear."""
     leg, waits, inner, kept = row.leg, [], [], []
-    for child in _with_waits_before_calls(row.children):
+    for child in _with_waits_before_calls(row.children) if row.children[1:] else row.children:
         is_within = child.end <= row.end + ROUNDING
         if _is_plain_wait(child) and child.leg.name == leg.name and is_within:
             waits.append((child.start, child.end))
@@ -154,7 +157,8 @@ def _divide(row: Row) -> None:
     elif leg.doubt or leg.state == IN_FLIGHT:  # a call that has not ended is not recorded
         phase = Phase.EITHER
     whole = max(row.start, leg.start), row.end
-    row.parts += [(Phase.WAITING, *each) for each in _gaps(whole, _gaps(whole, waits))]
+    if waits:  # the gaps between their gaps are the waits without overlaps
+        row.parts += [(Phase.WAITING, *each) for each in _gaps(whole, _gaps(whole, waits))]
     row.parts += [(phase, *each) for each in _gaps(whole, [*waits, *inner])]
 
 

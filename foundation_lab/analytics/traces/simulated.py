@@ -73,6 +73,8 @@ class Journeys:
         # The calls of a period have other numbers than in the whole run.
         same = call["service"], call["start"], call["time"]
         whole = next((leg for leg in legs if leg.parent is None and leg[2:5] == same), None)
+        if whole and whole.start == whole.end and any(leg.end > whole.end for leg in legs):
+            return self.journey(request)  # it only handed its work over, so it has no axis
         return whole and Trace(whole, legs, request, is_journey=False)
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 import re
 from collections import defaultdict
+from functools import cache
 from typing import TYPE_CHECKING, Final
 
 from foundation_lab.analytics.run_names import names_in
@@ -39,6 +40,8 @@ _COLUMNS: Final = {Phase.WAITING: "Waiting", Phase.WORKING: "Working", Phase.EIT
 _RANDOM_ID: Final = re.compile(r"(?!0000)([0-9a-f]{8})[0-9a-f-]{8,}")
 """Matches an id whose start is enough to tell it from the others."""
 
+_BEFORE_RETRIES: Final = {"backoff", "retry delay"}
+
 _LONGEST_TEXT: Final = 44
 _MOST_DOUBTS: Final = 2
 
@@ -52,7 +55,8 @@ class Narrator:
         self._names = names_in(run, with_resources=not is_large)
         self._faults = with_downtime(run)["kind", "service", "start", "end"].rows()
         self._in_model_time = has_unknown_unit(recording)
-        self._text = number_text if self._in_model_time else duration_text
+        self._text = cache(number_text if self._in_model_time else duration_text)
+        self._labels: dict[str, str] = {}
 
     def waterfall(self, trace: Trace, most: int, *, is_slowest: bool = False) -> Waterfall:
         """Return a trace with at most so many rows."""
@@ -108,24 +112,29 @@ class Narrator:
         took = self._text(whole.end - whole.start)
         own = self._text(first.end - first.start)
         is_reply = trace.noun == REQUEST and first.state == "ok" and first.name == whole.name
-        is_answered = is_reply and own != took and first.end > first.start
+        is_answered = is_reply and own != took
         if is_answered:
-            subject += f" answered in {own}, but"
+            subject += f" answered {'at once' if first.end == first.start else f'in {own}'}, but"
         if whole.has_failed:
             return f"{subject} failed after {took}: {_cause(trace, rows)}."
-        is_longer = is_answered or (trace.is_journey and whole.end > first.end + ROUNDING)
+        is_longer = trace.is_journey and own != took
         return f"{subject} took {took}{' end to end' * is_longer}{self._waiting(rows, whole)}."
 
     def _waiting(self, rows: Sequence[Row], whole: Leg) -> str:
         """Return the waits on the critical path, so that parallel ones do not add up."""
         waits: dict[str, float] = defaultdict(float)
-        for row in rows:
-            waits[row.leg.name] += row.seconds(Phase.WAITING, row.critical)
-        name, total = max(waits, key=waits.__getitem__), sum(waits.values())
-        if total <= ROUNDING:
+        for row in (row for row in rows if row.critical):
+            purpose = f"for {code(self._label(row.leg.name))}"
+            if row.leg.state == WAITING and row.leg.detail in _BEFORE_RETRIES:
+                purpose = "to retry"
+            elif row.leg.name == whole.name:
+                purpose = ""
+            waits[purpose] += row.seconds(Phase.WAITING, row.critical)
+        if (total := sum(waits.values())) <= ROUNDING:
             return ""
-        if waits[name] > (min(whole.end, self._horizon) - whole.start) / 2 and name != whole.name:
-            return f", {self._text(waits[name])} of it waiting for {code(shortened(name))}"
+        main = max(waits, key=waits.__getitem__)
+        if main and waits[main] > (min(whole.end, self._horizon) - whole.start) / 2:
+            return f", {self._text(waits[main])} of it waiting {main}"
         is_bound = any(row.seconds(Phase.EITHER, row.critical) for row in rows)
         return f", {'at least ' * is_bound}{self._text(total)} of it waiting"
 
@@ -155,9 +164,11 @@ class Narrator:
 
     def _label(self, name: str) -> str:
         """Return a whole name if it fits, since the labels of two families may be the same."""
-        label = self._names.label(name)
-        has_relatives = label.startswith("…")
-        return shortened(label if has_relatives and len(name) > LONGEST_LONE_NAME else name)
+        if name not in self._labels:
+            label = self._names.label(name)
+            is_short = len(name) <= LONGEST_LONE_NAME or not label.startswith("…")
+            self._labels[name] = shortened(name if is_short else label)
+        return self._labels[name]
 
     def _notes(self, trace: Trace, rows: Sequence[Row], end: float) -> Iterator[str]:
         doubtful = [row.leg for row in rows if row.seconds(Phase.EITHER)]
@@ -174,7 +185,8 @@ class Narrator:
 
 def _details(row: Row, *, is_harm: bool) -> Iterator[str]:
     leg = row.leg
-    yield _short(leg.detail or WAITING * (leg.state == WAITING))
+    if leg.detail or leg.state == WAITING:
+        yield _short(leg.detail or WAITING)
     if row.messages:
         lost = sum(each.has_failed and each.error != TOO_LATE for each in row.messages)
         yield count_text(len(row.messages), "message") + f", {lost:,} lost" * bool(lost)

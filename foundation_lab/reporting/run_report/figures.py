@@ -73,6 +73,14 @@ def request_explorer(request: Request) -> Iterator[Section]:
         yield _of_view("explore", "Request explorer", view)
 
 
+def waterfalls(request: Request) -> Iterator[Block]:
+    """Yield what clicks on the overview open, unless the `request_explorer` holds it."""
+    from foundation_lab.reporting.views.offered import waterfalls_in
+
+    if not request.has_appendix or request.evidence.requests.is_empty():
+        yield from waterfalls_in(request.overview, [request.run])
+
+
 def example_session(request: Request) -> Iterator[Section]:
     """Yield the messages of the session that explains most."""
     from foundation_lab.reporting.run_report.example_session import section_of

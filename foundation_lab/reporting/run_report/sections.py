@@ -33,6 +33,7 @@ _SECTIONS: Final = (
     Entry(analyses.story),
     Entry(analyses.timeline, Medium.PAGE | Medium.CELL),
     Entry(figures.first_chart, Medium.PAGE),
+    Entry(figures.waterfalls, Medium.PAGE),
     Entry(figures.incident_timeline, Medium.PAGE),
     Entry(figures.busiest_resources, Medium.CELL),
     Entry(verdicts.findings, Medium.ALL),

@@ -9,6 +9,7 @@ each view has a script in `charts/page/assets`. Reports are built from the same 
 
 - `services`: the playback view, with data from `activity`.
 - `latencies`: the latency explorer, built from `filters`, `examples` and `listing`.
+- `offered`: the waterfalls that a report's charts open, where it has no explorer.
 - `live`: a running simulation, with data from `live_requests`.
 - `incidents`: the incident timeline.
 - `resources`: the queues of a SimPy model.

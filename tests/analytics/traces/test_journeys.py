@@ -60,6 +60,12 @@ def test_slowest_journey_shows_its_delay_its_wait_and_its_consumer():
     assert rows(run, first)[-1] == rows(run, 0)[-1] == ("  bank", 2, 6, 0, 4)
 
 
+def test_request_that_only_hands_its_work_over_is_drawn_as_its_journey():
+    run = billing()
+    assert reading.rows(run) == rows(run)
+    assert "answered at once, but took 4 s" in reading.drawn(run).verdict
+
+
 def test_redeliveries_end_in_a_dead_letter_that_waits_only_if_it_is_redriven():
     options = {"error_rate": 1, "max_deliveries": 2, "retry_delay": 3}
     run = billing(**options)

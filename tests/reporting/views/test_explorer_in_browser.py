@@ -22,6 +22,15 @@ from tests.reporting.worlds import imported_incident, incident
 
 pytestmark = NEEDS_CHROMIUM
 
+OPEN_ALL = """(panel) => Array.from({length: 61}).flatMap(() => {
+  for (const key of ["ArrowRight", "Enter"]) {
+    panel.dispatchEvent(new KeyboardEvent("keydown", {key}));
+  }
+  return [...document.querySelectorAll("output button")].map((offer) => {
+    offer.click();
+    return document.querySelector(".sheet .outcome").textContent;
+  });
+})"""
 P99 = "#overview .panel[aria-label*='p99']"
 
 
@@ -59,7 +68,26 @@ def reports_on_jobs(tmp_path_factory):
 
 
 @pytest.fixture(scope="module")
-def browser(report, reports_on_jobs):
+def other_reports(tmp_path_factory):
+    """Return reports without an explorer. The two runs have the same ids, but other times."""
+
+    def run(seconds):
+        sim = fl.Simulation(1)
+        db = fl.Backend(sim, "db", concurrency=9, service_time=seconds)
+        fl.Workload(sim, "web", fl.timestamps([1, 20]), db.request)
+        fl.inject(sim, db, fl.Outage(), when=fl.Window(start=10, duration=1))
+        return lab.run(sim, until=30)
+
+    folder = tmp_path_factory.mktemp("others")
+    return {
+        "runs": write_report({"quick": run(1), "slow": run(4)}, folder / "runs.html"),
+        "brief": write_report(run(2), folder / "brief.html", appendix=False),
+        "sessions": write_report(lab.run("agents_vote", until=15), folder / "sessions.html"),
+    }
+
+
+@pytest.fixture(scope="module")
+def browser(report, reports_on_jobs, other_reports):
     with pytest.importorskip("playwright.sync_api").sync_playwright() as playwright:
         yield playwright.chromium.launch(executable_path=CHROMIUM, args=FLAGS)
 
@@ -145,20 +173,27 @@ def test_latency_spike_opens_its_waterfall_in_place(browser, payments, report, i
         assert (page.url, page.evaluate("scrollY")) == (report.as_uri(), top)
 
 
-@pytest.mark.parametrize(("seconds", "took"), [(1, {"1 s", "4 s"}), (0, {"0 s", "3 s"})])
+def opened_verdicts(page):
+    """Step through each chart of p99, and return the verdicts of all that it offers."""
+    page.evaluate("document.querySelectorAll('.appendix').forEach((e) => { e.open = true; })")
+    verdicts = set()
+    for panel in page.locator(".panel[aria-label*='p99']").all():
+        verdicts |= {*panel.evaluate(OPEN_ALL)}
+    return verdicts
+
+
+@pytest.mark.parametrize(("seconds", "took"), [(1, {"1 s", "4 s"}), (0, {"3 s"})])
 def test_waterfall_spans_the_work_that_was_clicked(page, reports_on_jobs, seconds, took):
     page.goto(reports_on_jobs[seconds].as_uri())
-    verdicts = set()
-    for panel in page.locator(P99).all():
-        panel.press("Home")
-        for _ in range(60):
-            if page.locator("output small").count():  # this window has a request
-                page.keyboard.press("Enter")
-                for offer in page.locator("output button").all():
-                    offer.press("Enter")
-                    verdicts.add(page.locator(".sheet .outcome").inner_text())
-            panel.press("ArrowRight")
-    assert {re.search(r"took (\d s)", each)[1] for each in verdicts} == took
+    assert {re.search(r"took (\d s)", each)[1] for each in opened_verdicts(page)} == took
+
+
+@pytest.mark.parametrize(
+    ("name", "took"), [("runs", {"1 s", "4 s"}), ("brief", {"2 s"}), ("sessions", {"865 ms"})]
+)
+def test_report_without_an_explorer_opens_the_work_of_each_run(page, other_reports, name, took):
+    page.goto(other_reports[name].as_uri())
+    assert {re.search(r"took (\d+ m?s)", each)[1] for each in opened_verdicts(page)} >= took
 
 
 @pytest.mark.parametrize(("start", "route"), [(24, None), (28, "browse")])
@@ -285,6 +320,13 @@ def test_waterfall_shows_the_main_calls_at_their_times_and_its_rows_fold(page):
             count,
             is_open,
         )
+
+
+def test_tooltip_counts_the_requests_of_the_filter(page):
+    page.set_content(views.explore(shop()).page())
+    page.locator(".only").select_option(index=2)  # checkouts; the first of them fails
+    page.locator(".panel").first.press("Home")
+    assert page.locator("output span").inner_text() == "1 started, of which 1 failed"
 
 
 def test_failed_only_draws_the_failures_instead_of_the_successes(page):

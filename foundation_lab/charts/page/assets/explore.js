@@ -11,11 +11,6 @@ function causeList(causes, texts) {
   return [element("details", { className: "causes" }, summary, element("ol", {}, ...items))];
 }
 
-function codeOf(entry, data) {
-  const [id, around] = data.entries[entry] ?? [];
-  return data.lists[around]?.join(id);
-}
-
 // Returns a request with a function that makes its element. It unfolds to its waterfall, which is
 // drawn only then, and outside a report to its code. With neither, it does not unfold.
 function listedRequest([entry, window, filters, started, took, failure, spent], place, data) {
@@ -64,7 +59,6 @@ function explore(view, data) {
   const windowAt = (share) => clamp(shares.findLastIndex((each) => each <= share), count - 1);
   const list = view.querySelector(".requests"), heading = list.firstChild;
   const requests = data.requests.map((each, place) => listedRequest(each, place, data));
-  data.waterfalls.forEach((each, entry) => each && waterfalls.set(codeOf(entry, data), () => waterfall(each[0], data)));
   for (let n = 0; n < count; n++) {
     from.add(new Option(data.clock[n], n));
     to.add(new Option(data.clock[n + 1], n));

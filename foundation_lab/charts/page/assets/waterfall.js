@@ -97,6 +97,18 @@ function openSheet(view, offers, chosen, y, close) {
   return sheet;
 }
 
+function codeOf(entry, data) { // `reporting/views/listing.py` describes entries
+  const [id, around] = data.entries[entry] ?? [];
+  return data.codes[around]?.join(id);
+}
+
+forViews((view, data) => data.waterfalls, function offer(view, data) {
+  data.waterfalls.forEach((each, entry) => {
+    const code = codeOf(entry, data); // the parts of a broken trace share one, and the longest comes first
+    if (each && !waterfalls.has(code)) waterfalls.set(code, () => waterfall(each[0], data));
+  });
+});
+
 forViews((view, data) => data.waterfall, function figure(view, data) {
   const title = data.title ? [element("p", {}, element("b", {}, data.title))] : [];
   view.querySelector(".drawn").replaceWith(...title, waterfall(data.waterfall, data));
