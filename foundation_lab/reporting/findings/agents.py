@@ -20,14 +20,14 @@ from foundation_lab.analytics.calls.session_example import (
 from foundation_lab.analytics.run_tables.failures import on_unfinished_failures
 from foundation_lab.analytics.run_tables.protocols import protocols
 from foundation_lab.analytics.run_tables.tokens import failed_calls
-from foundation_lab.analytics.streams.account import requests_in
+from foundation_lab.analytics.streams.account import Account, requests_in
 from foundation_lab.prose import code
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.sessions.absences import absences
 from foundation_lab.recording.sessions.labels import ending_text, noun_for
 from foundation_lab.recording.sessions.table import TOO_LATE, later_ends, open_sessions, sessions_of
 from foundation_lab.recording.texts.secrets import without_secrets
-from foundation_lab.recording.work.kinds import SESSIONS
+from foundation_lab.recording.work.kinds import SESSIONS, work_named
 from foundation_lab.telemetry.events import agent, coordination, fault
 from foundation_lab.units.formatting import count_text, duration_text
 
@@ -99,7 +99,9 @@ def _has_requests(recording: Recording) -> bool:
 
 def _failed(recording: Recording) -> list[str]:
     """Count the sessions that failed, and name their most frequent reasons."""
-    sessions = recording.sessions
+    sessions, warm_up = recording.sessions, recording.facts.warm_up
+    if warm_up is not None:
+        sessions = sessions.filter(pl.col("start") >= warm_up)
     failed = sessions.drop_nulls("error")
     if failed.is_empty():
         return []
@@ -107,8 +109,12 @@ def _failed(recording: Recording) -> list[str]:
     texts = [
         f"{_counted(count, protocol)} {ending_text(error)}" for (protocol, error), count in common
     ]
-    noun = "finished session" if on_unfinished_failures(recording, SESSIONS) else "session"
-    share = f"{len(failed):,} of {count_text(len(sessions), noun)}"
+    count, total = len(failed), len(sessions)
+    measured = Account(work_named(recording, SESSIONS.name), warm_up).total
+    if measured.failed is not None and measured.failed > count:
+        texts.append(f"{measured.failed - count:,} more unfinished at the end")
+        count, total = measured.failed, measured.count
+    share = f"{count:,} of {count_text(total, 'session')}"
     scope = _scope(recording, failed["time"])
     return [without_secrets(f"{share} of agents failed {scope} ({', '.join(texts)})")]
 

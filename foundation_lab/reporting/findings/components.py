@@ -6,11 +6,12 @@ from collections import Counter
 from typing import TYPE_CHECKING, Final
 
 from foundation_lab.analytics.run_tables import incidents
+from foundation_lab.analytics.run_tables.failures import on_unfinished_failures
 from foundation_lab.analytics.run_tables.measures import summaries
 from foundation_lab.analytics.run_tables.services.hosts import Server
 from foundation_lab.analytics.run_tables.services.limits import Queue
 from foundation_lab.analytics.run_tables.services.wrappers import Breaker
-from foundation_lab.prose import code
+from foundation_lab.prose import code, sentences
 from foundation_lab.recording.work.kinds import MESSAGES
 from foundation_lab.reporting.findings import agents
 from foundation_lab.reporting.findings.wording import LISTED, Line, listed
@@ -94,6 +95,9 @@ def lost_messages(run: Recording) -> list[Line]:
         if event is queue.DeadLettered and (moved := run.counts.get(queue.Redriven.event_name)):
             text += f"; {moved:,} went back in a redrive"
         lines.append((heading, f"{text}."))
+    if lines and (unfinished := on_unfinished_failures(run, MESSAGES)):
+        heading, text = lines.pop()
+        lines.append((heading, sentences([text, *unfinished])))
     return lines
 
 

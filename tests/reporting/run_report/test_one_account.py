@@ -6,6 +6,7 @@ import pytest
 from bs4 import BeautifulSoup
 from msgspec.structs import replace
 
+import foundation_lab as fl
 from foundation_lab import lab
 from foundation_lab.recording.missing_data import INTERRUPTED
 from foundation_lab.recording.schema import Defect
@@ -57,6 +58,27 @@ def test_every_count_of_failures_leads_to_that_of_the_verdict(options):
         notes = text_of(page.find(id=anchor))
         assert (f"makes {failed} failed" in notes) == (ended != failed)
         assert ("warm-up" in notes) == ("warm_up" in options)
+
+
+def test_verdict_counts_a_session_that_fails_after_the_run():
+    run = lab.run("agents_vote", until=61.2, overrides={"agents.network.loss": 0.6})
+    count, failed = lab.overview(run).frame.select("count", "failed").row(0)
+    assert failed > run.sessions["error"].count()
+    assert text_of(opening_of(run).select_one(".verdict")).startswith(f"{failed} of {count} ")
+
+
+def test_lost_messages_lead_to_the_failures_of_their_queue():
+    def model(seed=1):
+        sim = fl.Simulation(seed)
+        jobs = fl.Queue(sim, "jobs", max_deliveries=1)
+        db = fl.Backend(sim, "db", service_time=0.13, error_rate=0.2)
+        fl.Consumer(sim, "worker", jobs, lambda message: db.request())
+        fl.Workload(sim, "web", fl.poisson(10), lambda: jobs.publish("job"))
+        return sim
+
+    run = lab.run(model, until=20)
+    failed = lab.overview(run).frame.filter(stream="jobs")["failed"].item()
+    assert f"makes {failed} failed messages" in render(run, "md", appendix=False)
 
 
 def test_missed_objectives_lead_the_verdict_and_the_figures():

@@ -7,6 +7,7 @@ from collections import Counter
 
 from tests.verdicts.sentences.figures import require
 from tests.verdicts.sentences.reader import TYPES, items, list_of, reads
+from tests.verdicts.tally import Tally
 
 SENT, RECEIVED, HANDLED, DROPPED = (
     f"mabeam.coordination.message_{verb}" for verb in ("sent", "received", "handled", "dropped")
@@ -74,11 +75,20 @@ TYPES |= {
 # -- All sessions ----------------------------------------------------------------------------------
 
 
-@reads("{count} of {total:count} [finished ]session[s] of agents failed " + _WHEN + " ({endings})")
-def failed_sessions(scene, count, total, endings, **when):
+@reads(
+    "{count} of {total:count} session[s] of agents failed "
+    + _WHEN
+    + " ({endings}[, {more:count} more unfinished at the end])"
+)
+def failed_sessions(scene, count, total, endings, more, **when):
     times = sorted(session.end for session in _ended(scene) if session.failed)
-    count.equals(len(times))
-    total.equals(len(_ended(scene)))
+    tally = Tally.of(scene.run, "sessions")
+    if more:
+        more.lies_between(*(tally.count("fails_late") + lost for lost in tally.lost))
+        total.lies_between(*tally.judged)
+    else:
+        total.equals(len(_ended(scene)))
+    count.equals(len(times) + (more.value if more else 0))
     _check_when(times, **when)
     _check_endings(scene, endings)
 
