@@ -289,7 +289,7 @@ def _peaks(runs: Runs) -> Table:
     ]
     notes = []
     if any(failures):
-        notes = ["errors are those that clients saw, wherever they began"]
+        notes = ["errors are those that callers saw, wherever they began"]
         notes.append("failures are dated by their end, and unfinished work by its start")
     return replace(_of_tracks(runs, STREAM, columns, "overview peaks"), write=write, notes=notes)
 

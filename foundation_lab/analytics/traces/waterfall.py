@@ -61,7 +61,7 @@ def waterfall(
         >>> from foundation_lab.reporting import charts
         >>> figure = charts.waterfall(lab.run("first_run", until=1))
         >>> figure.layout.yaxis.ticktext
-        ('shop', 'database')
+        ('shop', 'db: attempt 1 · via payments')
     """
     recording = as_recording(recording)
     request = full_id(recording, request)

@@ -56,6 +56,7 @@ class Narrator:
         self._faults = with_downtime(run)["kind", "service", "start", "end"].rows()
         self._in_model_time = has_unknown_unit(recording)
         self._text = cache(number_text if self._in_model_time else duration_text)
+        self._unit = " time units" if self._in_model_time else ""
         self._labels: dict[str, str] = {}
 
     def waterfall(self, trace: Trace, most: int, *, is_slowest: bool = False) -> Waterfall:
@@ -104,13 +105,12 @@ class Narrator:
         whole, first = trace.whole, rows[0].leg
         subject = of_stream(shortened(whole.name), trace.noun)
         if whole.state == IN_FLIGHT:
-            so_far = self._text(self._horizon - whole.start)
+            so_far = self._text(self._horizon - whole.start) + self._unit
             return f"This {subject} was still in flight after {so_far}{self._waiting(rows, whole)}."
         subject = f"{'The slowest' if is_slowest else 'This'} {subject}"
         if not whole.is_timed:
             return f"{subject} failed: {_cause(trace, rows)}."
-        took = self._text(whole.end - whole.start)
-        own = self._text(first.end - first.start)
+        took, own = (self._text(leg.end - leg.start) + self._unit for leg in (whole, first))
         is_reply = trace.noun == REQUEST and first.state == "ok" and first.name == whole.name
         is_answered = is_reply and own != took
         if is_answered:

@@ -158,6 +158,7 @@ def test_simpy_entity_shows_its_waits_in_model_time():
             env.process(customer())
         env.run()
     assert rows(runs[0], 1) == [("customer", 0, 200, 0, 0), (" desk", 0, 200, 100, 100)]
+    assert "took 200 time units" in title(runs[0], 1)
 
 
 def test_application_shows_the_spans_of_one_request():

@@ -324,9 +324,9 @@ def test_waterfall_shows_the_main_calls_at_their_times_and_its_rows_fold(page):
 
 def test_tooltip_counts_the_requests_of_the_filter(page):
     page.set_content(views.explore(shop()).page())
-    page.locator(".only").select_option(index=2)  # checkouts; the first of them fails
+    page.locator(".only").select_option(index=2)  # checkouts: two of the first five requests
     page.locator(".panel").first.press("Home")
-    assert page.locator("output span").inner_text() == "1 started, of which 1 failed"
+    assert page.locator("output span").inner_text() == "2 started, of which 1 failed"
 
 
 def test_failed_only_draws_the_failures_instead_of_the_successes(page):
