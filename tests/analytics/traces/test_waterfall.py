@@ -76,7 +76,7 @@ def test_figure_has_the_bars_and_the_columns_of_the_rows(recording):
     assert "mask:" in figure.svg()
 
 
-def contended(*branches):
+def contended(*branches, requests=3):
     """Return a run whose last request calls services side by side. Each takes 2 s, in a queue."""
     sim = Simulation(seed=1)
     services = {name: Backend(sim, name, service_time=2, concurrency=1) for name in branches}
@@ -86,7 +86,7 @@ def contended(*branches):
     def page():
         yield sim.all_of([sim.process(gate.call(services[name].request)) for name in branches])
 
-    for _ in range(3):
+    for _ in range(requests):
         sim.process(request(sim, "web", page))
     sim.run()
     return sim.recording
@@ -103,8 +103,8 @@ def test_wait_is_a_part_of_its_call_and_a_wrapper_is_only_named():
 
 
 def test_parallel_waits_do_not_add_up():
-    found = drawn(contended("a", "b"))
-    assert "took 6 s, 4 s of it waiting" in found.verdict
+    found = drawn(contended("a", "b", requests=2))
+    assert "took 4 s, 2 s of it waiting." in found.verdict
     assert sorted(span.is_aside for span in found.spans) == [False, False, True]
 
 
