@@ -89,11 +89,6 @@ class Runs(NamedTuple):
         return self.origin, last if last > self.origin else self.origin + self.windows.length
 
     @property
-    def window_count(self) -> int:
-        """The number of windows on the time axis."""
-        return max(run.first_window + len(run.edges) - 1 for run in self.every)
-
-    @property
     def write(self) -> Formatter:
         """The formatter for the time axis. Runs of different dates count from their starts."""
         write = replace(self.every[0].scope.write, decimals=self.windows.decimals)

@@ -180,8 +180,6 @@ class Heat(_Mark):
             Translucent colours suit both themes.
         lowest: The value of the first colour; by default the lowest one.
         highest: The value of the last colour; by default the highest one.
-        labels: The text within each cell.
-        cell_texts: The tooltip of each cell, in place of its value.
     """
 
     x: Values
@@ -191,8 +189,6 @@ class Heat(_Mark):
     _: KW_ONLY
     lowest: float | None = None
     highest: float | None = None
-    labels: Values = ()
-    cell_texts: Values = ()
 
 
 Mark: TypeAlias = Line | Steps | Points | Bars | Band | Heat

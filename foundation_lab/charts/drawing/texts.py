@@ -81,11 +81,11 @@ def stream_words(kind: Kind, group: str | None) -> str:
     return plural if group in {plural, plural.removesuffix("s")} else f"{shortened(group)} {plural}"
 
 
-def call_name(call: dict[str, Any], longest: int = 44, *, with_kind: bool = True) -> str:
+def call_name(call: dict[str, Any], longest: int) -> str:
     """Return the service of a call with its operation, or else with its kind, as a label."""
     operation = call.get("operation")
     if not operation or operation == call["service"]:
-        return shortened(f"{call['kind']} {call['service']}" if with_kind else call["service"])
+        return shortened(f"{call['kind']} {call['service']}")
     if len(operation) > longest:  # paths and methods differ at their ends
         operation = f"{operation[: longest // 3]}…{operation[longest // 3 - longest + 1 :]}"
     return f"{shortened(call['service'])}: {shortened(operation, longest)}"

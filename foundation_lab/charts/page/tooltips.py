@@ -332,13 +332,9 @@ def _heat_tracks(heat: Heat, placed: Placed, x: Ruler, y: Ruler) -> Iterator[Tra
         name, middle = y.place(ys[row], ys[row + 1]), (ys[row] + ys[row + 1]) / 2
         stops = []
         for column, heading in enumerate(headings):
-            if len(heat.cell_texts):
-                text = _without(heat.cell_texts[row][column], name, heading)
-            elif np.isfinite(values[column]):
+            text = ""
+            if np.isfinite(values[column]):
                 text = y.amount(values[column], heat.unit or heat.name or " ")
-            else:
-                text = ""
-            offers = _offers(heat.requests[row], column, middle) if len(heat.requests) else []
-            stops.append(Stop(xs[column], xs[column + 1], middle, heading, [text], offers))
+            stops.append(Stop(xs[column], xs[column + 1], middle, heading, [text]))
         if np.isfinite([middle, *xs]).all():
             yield Track([name], stops)

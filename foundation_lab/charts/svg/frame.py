@@ -197,13 +197,7 @@ class Frame:
                 for row, column in np.argwhere(steps == step).tolist()
             )
             areas.append(elements.area("".join(cells), colour_scale.shade(heat, step)))
-        x_middles, y_middles = (xs[:-1] + xs[1:]) / 2, (ys[:-1] + ys[1:]) / 2
-        labels = (
-            self._within(label, x, y, room)
-            for y, row in zip(y_middles, heat.labels, strict=False)
-            for x, room, label in zip(x_middles, np.abs(np.diff(xs)), row, strict=False)
-        )
-        return self._stretched("".join(areas)) + "".join(labels)
+        return self._stretched("".join(areas))
 
     # -- Guides ------------------------------------------------------------------------------------
 

@@ -192,12 +192,10 @@ def test_cells_of_a_heat_map_lie_at_their_edges_in_the_shade_of_their_value(draw
     assert drawn.legend == ["0 m", "4 m", "8 m"]
 
 
-def test_cells_of_categories_have_their_labels(draw):
+def test_cells_of_categories_lie_at_their_names(draw):
     names, axis = ["a", "b"], Axis(scale="category")
-    labels = [["", "two"], ["three", ""]]
-    heat = Heat("m", names, names, [[1, 2], [3, 4]], [(0, RED), (1, BLUE)], labels=labels)
+    heat = Heat("m", names, names, [[1, 2], [3, 4]], [(0, RED), (1, BLUE)])
     drawn = draw(chart_of(heat, x=axis, y=axis))
-    assert_near([drawn.texts("m")["two"], drawn.texts("m")["three"]], [(1, 0), (0, 1)])
     assert_near(drawn.boxes("m")[1], (0.5, 1.5, -0.5, 0.5))
 
 
