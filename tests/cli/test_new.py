@@ -19,8 +19,8 @@ def test_scenario_and_test_run_and_the_last_line_says_what_is_next(tmp_path):
     run = command_line("run", "null.yaml", folder=folder)
     assert (run.returncode, run.stderr) == (0, "")
     _context, *opening = run.stdout.partition("\n\n")[0].splitlines()
-    sentence = " ".join(opening).replace("`", "")
-    assert " objective met." in sentence
+    assert any(line.endswith(" met.") for line in opening)
+    sentence = opening[0].replace("`", "")
     assert sentence.startswith("db slowdown (09:01:00–09:01:30")
     (report,) = folder.glob("runs/*/report.html")
     assert sentence in words(report.read_text(encoding="utf-8"))

@@ -64,11 +64,11 @@ def test_runs_without_a_common_time_axis_have_no_overview():
     assert overview_of_runs({"run": kiosk_run(), "metrics": kinds.metrics()}) is None
 
 
-def test_a_sweep_opens_with_its_objective_plot(tmp_path):
+def test_a_sweep_opens_with_a_plot_of_the_metric_that_it_limits(tmp_path):
     options = {"seeds": 2, "until": 9, "workers": 0, "progress": False}
     results = lab.sweep(kiosk, {"seconds": [0.1, 0.5]}, at_most={"web.p99": 0.3}, **options)
     first = page_of(results, tmp_path / "sweep.html").select_one(".plot")
-    assert first.select_one(".title").text == "Objectives"
+    assert "p99 latency of web" in first.select_one(".title").text
 
 
 def test_a_comparison_needs_no_distinct_names():

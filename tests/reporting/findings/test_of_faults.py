@@ -76,7 +76,7 @@ def test_an_edited_model_is_not_repeated_for_a_report_and_impact_warns(monkeypat
             assert "RATE changed" in lab.impact(run).cautions[0]
         with pytest.warns(UserWarning, match="RATE"):
             replay = lab.run(run)
-        assert re.match(r"With an edited \S*RATE`, ", str(fl.lab.compare(run, replay)))
+        assert re.search(r"(?m)^With an edited \S*RATE`, ", str(fl.lab.compare(run, replay)))
     assert Evidence(run).faults.counterfactual
 
 

@@ -12,7 +12,7 @@ from foundation_lab.recording.missing_data import INTERRUPTED
 from foundation_lab.recording.schema import Defect
 from tests.analytics.overview.models import depot, depot_run, kiosk_run
 from tests.reporting.pages import read_table, render
-from tests.reporting.run_report.test_sections import shop
+from tests.reporting.run_report.models import shop
 
 
 def text_of(element):

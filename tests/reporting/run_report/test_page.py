@@ -79,7 +79,7 @@ def test_page_draws_latency_once_and_folds_what_only_a_programmer_needs(
     shop: Recording, html: str
 ) -> None:
     page = BeautifulSoup(html, "html.parser")
-    assert len([each for each in page.select(".legend") if "p99" in each.text]) == 1
+    assert len([each for each in page.select("#overview b") if each.text == "p99 latency"]) == 1
     appendix = page.select_one("details.appendix").extract()
     assert not appendix.has_attr("open")
     assert [each["id"] for each in page.select("section[id]")] == [

@@ -13,23 +13,7 @@ from foundation_lab.agents import AgentRegistry, Coordinator, MajorityVote, Netw
 from foundation_lab.reporting.run_report import analyses, sections
 from foundation_lab.reporting.run_report.sections import Entry
 from tests.reporting.pages import read_table, render, sheets
-
-
-def shop(name="web", error_rate=0.0, hanging=0.0, service_time=0.05, **options):
-    def model(seed=1):
-        sim = fl.Simulation(seed)
-        times, dice = fl.exponential(service_time), sim.stream("hanging")
-        db = fl.Backend(sim, "db", service_time=times, error_rate=error_rate)
-
-        def request():
-            if dice.random() < hanging:
-                yield sim.event()
-            yield from db.request()
-
-        fl.Workload(sim, name, fl.poisson(10), request)
-        return sim
-
-    return lab.run(model, until=60, **options)
+from tests.reporting.run_report.models import shop
 
 
 def traffic(service, count, slowdown=np.ones_like, error_rate=np.zeros_like):
@@ -146,6 +130,6 @@ def test_tables_of_components_leave_their_rates_and_times_to_the_overview(tmp_pa
 
 def test_report_on_a_gate_draws_its_limits_and_no_other_metrics():
     verdicts = lab.gate("first_run", until=2, seeds=2, at_most={"p50": 0.9}, workers=0)
-    chart = BeautifulSoup(render(verdicts), "html.parser").select_one("#chart").text
-    assert "≤ 900 ms" in chart
+    chart = BeautifulSoup(render(verdicts), "html.parser").select_one(".plot").text
+    assert "limit 900 ms" in chart
     assert "success rate" not in chart
