@@ -10,7 +10,7 @@ def model_reference(file: object) -> str:
     """Return a reference such as ``model.py:shop`` to the function that is most likely the model.
 
     That is a public one which builds a simulation or takes a seed, or else any that is not a
-    process. Among equals it is the last one, since helpers tend to come first.
+    process. Among equals it is the first one, since variants tend to follow it.
     """
     try:
         statements = ast.parse(Path(str(file)).expanduser().read_bytes()).body
@@ -18,7 +18,7 @@ def model_reference(file: object) -> str:
         statements = []
     functions = [
         each
-        for each in reversed(statements)
+        for each in statements
         if isinstance(each, ast.FunctionDef | ast.AsyncFunctionDef)
         and not each.name.startswith("_")
     ]

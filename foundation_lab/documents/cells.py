@@ -190,7 +190,7 @@ def movement(before: float | None, after: float | None, unit: str) -> str:
     low, high = sorted((before, after))
     if low <= 0 or math.isinf(high):
         return arrow
-    if (factor := high / low) < 2:
+    if round(factor := high / low, 1) < 2:
         return f"{arrow} {float(f'{100 * abs(after / before - 1):.2g}'):g} %"
     return f"{arrow} {factor:,.1f}×" if factor < 10 else f"{arrow} {factor:,.0f}×"
 

@@ -23,7 +23,7 @@ from foundation_lab.documents.blocks import (
     Section,
     without_figures,
 )
-from foundation_lab.documents.cells import Code, is_strong
+from foundation_lab.documents.cells import Changed, Code, is_strong
 from foundation_lab.documents.order import in_reading_order
 from foundation_lab.documents.table import Table
 from foundation_lab.documents.text import labelled
@@ -140,6 +140,8 @@ def table(cells: TextTable) -> str:
 def table_cell(text: str) -> str:
     """Escape arbitrary text for a table."""
     content = code(text) if isinstance(text, Code) else escaped(text)
+    if isinstance(text, Changed) and text.endswith(text.mark[:1]):
+        content += text.mark[1:]  # unlike a terminal, it has room for the size of a change
     content = content.replace("|", r"\|")  # also within code
     return _bold(content) if is_strong(text) else content
 

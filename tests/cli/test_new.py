@@ -43,7 +43,7 @@ def test_nothing_is_written_if_the_name_is_taken_or_invalid(tmp_path, name, mess
 def test_sweep_writes_its_page(tmp_path):
     options = ("--vary", "services.db.error_rate=0,1", "--until", 2, "--seeds", 2, "--workers", 0)
     command_line("sweep", "first_run", *options, "--page", "page.html", folder=tmp_path)
-    assert "(worse)" in (tmp_path / "page.html").read_text(encoding="utf-8")
+    assert "▼ 100 points" in (tmp_path / "page.html").read_text(encoding="utf-8")
 
 
 def test_full_disk_is_named_and_leaves_the_name_free(tmp_path, monkeypatch):

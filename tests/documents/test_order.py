@@ -110,7 +110,8 @@ def test_the_parts_of_figures_and_contexts_stay_text():
     [
         (0.0159, 2.8, SECONDS, "▲ 176×"),
         (3.34, 1.02, SECONDS, "▼ 3.3×"),
-        (1, 1.996, SECONDS, "▲ 100 %"),
+        (1, 1.996, SECONDS, "▲ 2.0×"),
+        (1, 1.94, SECONDS, "▲ 94 %"),
         (0.0211, 0.0158, SECONDS, "▼ 25 %"),
         (0.5, 0.25, SHARE, "▼ 25 points"),
         (0, 2, SECONDS, "▲"),

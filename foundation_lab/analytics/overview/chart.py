@@ -66,6 +66,6 @@ def method_of(runs: Runs) -> list[str]:
 def _chart(lines: Lines, title: str, rows: Sequence[Row]) -> Chart:
     runs = lines.runs
     write, backdrop = runs.write, runs.every[0].scope.backdrop
-    time = Timeline(write.clock, shown_period(runs), backdrop, in_model_time=write.in_model_time)
-    time.names = lines.names
-    return timeline(title, time, rows, lanes=marked(runs))
+    axis = Timeline(write.clock, shown_period(runs), backdrop, in_model_time=write.in_model_time)
+    axis.names = lines.names
+    return timeline(title, axis, rows, lanes=marked(runs))

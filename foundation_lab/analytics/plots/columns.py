@@ -115,9 +115,9 @@ def values(rows: pl.DataFrame, about: About) -> Chart:
 def time_of_frame(times: pl.Series, about: About) -> Timeline:
     """Return the axis for a column of times. If they are those of a run, it shows its faults."""
     clock = clock_in(about.shown_unit, about.start, 0)
-    time = Timeline.around(times, clock, about.backdrop, in_model_time=about.in_model_time)
-    time.names = about.parts.get("names", time.names)
-    return time
+    axis = Timeline.around(times, clock, about.backdrop, in_model_time=about.in_model_time)
+    axis.names = about.parts.get("names", axis.names)
+    return axis
 
 
 def unit_of_column(about: About, column: str) -> str:

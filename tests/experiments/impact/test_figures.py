@@ -6,7 +6,7 @@ import foundation_lab as fl
 from foundation_lab import lab
 from tests.analytics.fault_effects.by_hand import UNTIL, fault
 from tests.analytics.fault_effects.fault_tables import steady
-from tests.experiments.impact.test_table import DURING, card_of
+from tests.experiments.impact.cards import DURING, card_of
 
 
 def figures_of(*arguments, **options):

@@ -4,31 +4,20 @@ from types import SimpleNamespace
 
 import pytest
 
-from foundation_lab.analytics.fault_effects.comparison import compare
 from foundation_lab.analytics.fault_effects.counterfactual import Finding
-from foundation_lab.analytics.fault_effects.episodes import episodes_of
-from foundation_lab.analytics.fault_effects.fault_table import fault_rows
 from foundation_lab.analytics.fault_effects.periods import episodes_within
 from foundation_lab.analytics.fault_effects.reactions import FALLBACKS, OPENINGS, Reaction
 from foundation_lab.documents.cells import is_strong
 from foundation_lab.experiments.impact import ranking, wording
-from foundation_lab.experiments.impact.table import fault_card, fault_frame
+from foundation_lab.experiments.impact.table import fault_frame
 from foundation_lab.prose import sentences
 from foundation_lab.units.values import Formatter
 from tests.analytics.fault_effects.by_hand import UNTIL, as_ledger, fault
 from tests.analytics.fault_effects.fault_tables import OUTAGE, steady, with_rerun
-from tests.reporting.worlds import play
+from tests.experiments.impact.cards import DURING, USUAL, card_of
 
-DURING, USUAL = range(50, 100), steady()
 NAME = "`db` outage (50–100 s)"
 THINNED = as_ledger(USUAL.items["requests"][[n for n in range(UNTIL) if n not in DURING]])
-
-
-def card_of(run, faults=(OUTAGE,), usual=USUAL):
-    episodes = episodes_of(compare(usual, run), faults) if usual else episodes_within(run, faults)
-    rows = fault_rows(episodes, "no faults" if usual else "before")
-    findings = [Finding(episode, [], has_struck=True) for episode in episodes]
-    return fault_card(play([], until=UNTIL), findings, rows)
 
 
 @pytest.mark.parametrize(

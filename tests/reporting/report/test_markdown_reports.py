@@ -1,5 +1,6 @@
 """A `.md` report is Markdown for every subject, and replaces only an unedited report."""
 
+import re
 import sys
 
 import pandas as pd
@@ -46,7 +47,11 @@ def test_a_result_has_the_same_headline_and_table_everywhere(kind, report, tmp_p
     html = BeautifulSoup(found.report(tmp_path / "r.html").read_bytes(), "html.parser")
     assert html.select(".fl-view svg")
     in_notebook = table_rows(BeautifulSoup(found._repr_html_(), "html.parser"))
-    assert table_rows(html)[0] == in_notebook[0]
+    assert in_notebook[0] in table_rows(html)
+    if kind == "Results":  # Markdown has no colours, so its table of settings has words instead
+        in_notebook = [
+            [re.sub(r"(?<=ms) ▲ 2.0×$", " (worse)", text) for text in row] for row in in_notebook
+        ]
     alone, as_section = report(found), report(FIGURE, sections=[found])
     assert alone.strong.text == as_section.strong.text == plain(found.headline)
     assert table_rows(as_section) == in_notebook

@@ -140,7 +140,7 @@ def test_rows_of_different_metrics_have_their_own_units(book):
     units = {name: [row.get("unit") for row in rows] for name, rows in found.items()}
     assert units["gate"] == ["s", "fraction", "per second"]
     assert units["metrics"] == ["fraction", "s", "s", "s", "per second"]
-    assert units["summary"] == units["sweep intervals"] == 2 * ["fraction"] + 4 * ["s"]
+    assert units["summary"] == units["sweep settings"] == 2 * ["fraction"] + 4 * ["s"]
     assert found["sweep"][0]["mean (s)"] == DELAY
 
 
