@@ -127,7 +127,7 @@ def picture_line(report):
     """Return the Markdown of the picture, whose alternative text is the report's answer."""
     page = report.read_text(encoding="utf-8")
     answer = re.search(r'<section id="answer".*?<p\b[^>]*>(.*?)</p>', page, re.DOTALL)[1]
-    answer = re.sub("</?code>", "", answer)
+    answer = re.sub("<[^>]+>", "", answer)
     return f"![A report that begins: {html.unescape(' '.join(answer.split()))}]({PICTURE})"
 
 

@@ -50,7 +50,8 @@ def test_a_result_has_the_same_headline_and_table_everywhere(kind, report, tmp_p
     assert in_notebook[0] in table_rows(html)
     if kind == "Results":  # Markdown has no colours, so its table of settings has words instead
         in_notebook = [
-            [re.sub(r"(?<=ms) ▲ 2.0×$", " (worse)", text) for text in row] for row in in_notebook
+            [re.sub("^200 ms ▲ 2.0×$", "200 ms (worse)", text) for text in row]
+            for row in in_notebook
         ]
     alone, as_section = report(found), report(FIGURE, sections=[found])
     assert alone.strong.text == as_section.strong.text == plain(found.headline)
