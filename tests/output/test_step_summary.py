@@ -23,7 +23,7 @@ def gate(folder, limit, markdown):
 
 def headings(file):
     lines = file.read_text(encoding="utf-8").splitlines()
-    return [line for line in lines if line.startswith("#")]
+    return [line for line in lines if line.startswith(("## ", "### "))]
 
 
 def test_gates_follow_each_other_and_what_the_step_wrote(summary, tmp_path):

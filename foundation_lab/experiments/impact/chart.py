@@ -145,7 +145,7 @@ def _work(impact: Impact, panel: _Panel) -> dict[tuple[str, str], Items]:
     own = names.colours.get(pair.group or "", BLACK)
     work = {("without any fault", GREY): pair.before, ("the run", own): pair.after}
     singles = dict(islice(_acting_together(impact).items(), _MOST_SINGLES))
-    free = colours_of([*names.colours, *singles])
+    free = colours_of([*(name for name in names.colours if name in names.streams), *singles])
     for name, kinds in singles.items():
         colour = free.get(name, GREY)
         if (items := kinds.get(pair.kind.name)) is not None:

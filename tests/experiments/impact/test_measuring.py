@@ -26,6 +26,7 @@ from foundation_lab import (
     poisson,
 )
 from foundation_lab.agents import AgentRegistry, Coordinator, MajorityVote, Network
+from foundation_lab.charts.drawing.marks import Steps
 from foundation_lab.errors import InvalidRecording
 from foundation_lab.experiments.impact.chart import impact_chart
 from foundation_lab.faults import LostResponse
@@ -159,7 +160,8 @@ def test_the_plot_has_the_failures_of_the_run_and_of_its_counterfactual():
     assert (counterfactual.name, run.name) == ("without any fault", "the run")
     assert max(counterfactual.y) == 0
     assert max(run.y) == pytest.approx(2)
-    assert all(20 <= time <= 30 for time, rate in zip(run.x, run.y, strict=True) if rate)
+    windows = zip(run.x, run.x[1:], run.y, strict=False)
+    assert all(start < 30 and end > 20 for start, end, rate in windows if rate)
 
 
 def test_harm_to_votes_is_stated_although_requests_are_the_main_work():
@@ -264,7 +266,7 @@ def test_plot_without_failures_has_the_latency_of_the_first_counterfactuals():
     assert len({each.colour for each in chart.marks}) == 6
     counterfactual, run = chart.marks[:2]
     assert [round(each.y[1]) for each in (counterfactual, run)] == [250, pytest.approx(350, abs=6)]
-    assert run.marker is not None  # a value between two gaps has no line
+    assert isinstance(run, Steps)  # a line would omit a value between two gaps
     assert not impact_chart(impact_of(shop(), until=1)).marks
     harmless = impact_chart(impact_of(shop(("spare", Outage(), Window(start=1, duration=1))), 3))
     assert len(harmless.notes) == 1
