@@ -177,11 +177,12 @@ def _is_better_as_text(markup: str) -> bool:
 def _without_styles(markup: str) -> str:
     """Return the text and the tables of an output as a quotation; code hosts remove all styles."""
     output = BeautifulSoup(markup, "html.parser")
-    for unwanted in output.select("details, iframe, img, script, style, svg"):
+    for unwanted in output.select("details, iframe, img, script, style, svg, span:empty"):
         unwanted.extract()
-    for tile in output.select('[style*="inline-block"]'):
-        separator = " · " if tile.find_next_sibling() else ""
-        tile.replace_with(tile.get_text(" ") + separator)
+    for figure in output.select('[style*="display:flex"] > div'):
+        label, value, reference = (line.text for line in figure.find_all(recursive=False))
+        separator = " · " if figure.find_next_sibling() else ""
+        figure.replace_with(f"{label}: {value}{reference and f' ({reference})'}{separator}")
     for element in output.find_all():
         element.attrs.clear()
     content = " ".join(str(output).split())

@@ -167,9 +167,10 @@ def _change(cell: Changed, style: Style) -> str:
     """Return a small "before", the "after", and below them the size of a significant change."""
     tone = style.look(cell.tone) if cell.tone else ""
     tag = "b" if cell.is_strong else "span"
-    parts = [f"<{tag}{tone}>{escaped(cell.after)}</{tag}>"]
+    parts = [f"<{tag}{tone}>{style.unbroken(cell.after)}</{tag}>"]
     if cell.before:
         parts.insert(0, f"<small{style.look('before')}>{escaped(cell.before)} →</small>")
     remark = cell.remark and f"<span{style.look('remark')}>{escaped(cell.remark)}</span>"
     mark = cell.mark and f" <small{style.look('mark')}><span{tone}>{cell.mark}</span></small>"
-    return " ".join(parts) + remark + mark
+    content = " ".join(parts) + remark + mark
+    return content if style.is_page else f"<div{style.look('change')}>{content}</div>"

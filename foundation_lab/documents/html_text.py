@@ -62,7 +62,8 @@ _STYLES: Final = {
     "group": f"{_CELL}left;min-width:7em",
     "above-number": f"{_CELL}right",
     "number": f"{_CELL}right;white-space:nowrap",
-    "before": "opacity:0.75",
+    "change": "white-space:normal",
+    "before": "opacity:0.75;white-space:nowrap",
     "mark": "display:block",
 }
 """The inline style for each class."""
@@ -127,6 +128,12 @@ class Style:
         if is_dashed:
             paint = f"box-sizing:border-box;border:2px dotted;{_ink('border-color', colour)}"
         return f'<span style="{_STYLES["key"]};{paint}"></span>'
+
+    def unbroken(self, text: str) -> str:
+        """Escape a value that must stay on one line; a page has a rule for that."""
+        if self.is_page:
+            return escaped(text)
+        return f'<span style="white-space:nowrap">{escaped(text)}</span>'
 
     def _words(self, text: str) -> str:
         words = escaped(text)

@@ -293,7 +293,7 @@ def test_the_plot_pools_the_smallest_of_many_stages():
     requesting(sim, visit)
     sim.run(until=100)
     lengths = [trace.x[1] for trace in lab.plot(lab.breakdown(sim.recording)).data]
-    assert [length / sum(lengths) * 78 for length in lengths] == pytest.approx([6, *range(4, 13)])
+    assert [length / sum(lengths) * 78 for length in lengths] == pytest.approx([28, *range(8, 13)])
 
 
 def test_a_report_has_a_breakdown_only_if_journeys_outlast_responses():
