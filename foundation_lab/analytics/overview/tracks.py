@@ -199,7 +199,8 @@ def _slowest(
     found = (
         timed.with_columns(window)
         .sort("duration", maintain_order=True)
-        .unique([_PLACE, "window"], keep="last")
+        .reverse()  # a page that is short of room offers the first ones
+        .unique([_PLACE, "window"], keep="first", maintain_order=True)
     )
     places = found.select(_PLACE, "window").rows()
     for (place, number), request in zip(places, requests_of(found, run), strict=False):
