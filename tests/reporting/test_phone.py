@@ -95,6 +95,7 @@ def reports(tmp_path_factory):
             found[f"comparison of {streams}"] = lab.compare(run, wider).report(
                 folder / f"comparison{streams}.html"
             )
+    found["chain of services"] = lab.run("slow_payments", until=2).report(folder / "chain.html")
     return found
 
 
