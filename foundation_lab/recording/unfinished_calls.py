@@ -17,6 +17,7 @@ import polars as pl
 from foundation_lab.recording.call_roles import call_parts, leaf_kinds, resource_kinds
 from foundation_lab.recording.excerpt import excerpt, sequences_in_whole
 from foundation_lab.recording.parents import enclosing_brackets
+from foundation_lab.recording.remembered import once_per_run
 from foundation_lab.recording.storage.lookups import events_with_ids
 from foundation_lab.telemetry.resource_facts import NO_EVENT, SPAN_FIELDS, WITHDRAWN
 
@@ -75,6 +76,7 @@ def with_unfinished_calls(
     )
 
 
+@once_per_run
 def _calls_without_events(recording: Events) -> pl.DataFrame:
     """Return the calls of which only a span tells, each with the last event before it."""
     leaves, wrappers = leaf_kinds(recording, "server"), resource_kinds("wrapper")

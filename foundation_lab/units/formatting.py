@@ -244,6 +244,8 @@ def truncated(text: str, longest: int) -> str:
 
 def printable(text: str) -> str:
     """Return a text with escape sequences in place of its unprintable characters."""
+    if type(text) is str and text.isprintable():
+        return text
     return "".join(each if each.isprintable() else repr(each)[1:-1] for each in text)
 
 

@@ -12,6 +12,7 @@ Only the columns that measures name are read, and only of events that occurred.
 
 from __future__ import annotations
 
+from functools import cache
 from typing import TYPE_CHECKING, Any, ClassVar, Final, NamedTuple, TypeVar, cast
 
 import msgspec
@@ -77,14 +78,16 @@ def summaries(recording: Events, cls: type[T]) -> tuple[T, ...]:
     return cast("tuple[T, ...]", _summaries(recording, cls))
 
 
+@cache  # msgspec evaluates all annotations each time
+def _measures_of(cls: type[ServiceSummary]) -> dict[str, _Measure]:
+    factories = {field.name: field.default_factory for field in msgspec.structs.fields(cls)}
+    return {name: each for name, each in factories.items() if isinstance(each, _Measure)}
+
+
 @once_per_run
 def _summaries(recording: Events, cls: type[ServiceSummary]) -> tuple[ServiceSummary, ...]:
     kind, tally = cls.about.kind, tally_of(recording)
-    measures: dict[str, _Measure] = {
-        field.name: field.default_factory
-        for field in msgspec.structs.fields(cls)
-        if isinstance(field.default_factory, _Measure)
-    }
+    measures = _measures_of(cls)
     rows = _Rows(recording, tally, tuple(measures.values()), cls.by)
     rows.names += tally.subjects(FAMILIES.get(kind, kind)) if cls.by is None else rows.named()
     rows.others = cls.others(recording, rows.names)

@@ -66,12 +66,12 @@ class Row:
 
     def seconds(self, phase: Phase, within: Iterable[Period] | None = None) -> float:
         """Return the time that it spent in a phase, in all or within some periods."""
-        return sum(
-            max(min(end, last) - max(start, first), 0)
-            for first, last in ([(self.start, self.end)] if within is None else within)
-            for own, start, end in self.parts
-            if own is phase
-        )
+        total = 0.0
+        for first, last in [(self.start, self.end)] if within is None else within:
+            for own, start, end in self.parts:
+                if own is phase:
+                    total += max(min(end, last) - max(start, first), 0)
+        return total
 
 
 def rows_of(trace: Trace, horizon: float) -> list[Row]:
@@ -91,10 +91,13 @@ def rows_of(trace: Trace, horizon: float) -> list[Row]:
             key=lambda each: (round(each.start, 9), each.end > each.start),
         )
     if not trace.is_journey:  # work that outlasts a request is shown, but not what it did later
-        for row in [top, *_below(top)]:
+        for row in [top, *every]:
             limit = top.end + (-ROUNDING if row.end > top.end + ROUNDING else ROUNDING)
             row.children = [each for each in row.children if each.start <= limit]
     rows = _below(top)
+    for row in rows:
+        for child in row.children:
+            child.depth = row.depth + 1
     _follow_critical_path(top, rows, is_journey=trace.is_journey)
     _rank(rows)
     return rows
@@ -122,13 +125,12 @@ def _forest(legs: Sequence[Leg], horizon: float) -> list[Row]:
 
 
 def _below(top: Row) -> list[Row]:
-    """Return all rows below one in the order of reading, and set their depth."""
-    rows, pending = [], [(row, 0) for row in reversed(top.children)]
+    """Return all rows below one in the order of reading."""
+    rows, pending = [], top.children[::-1]
     while pending:
-        row, depth = pending.pop()
-        row.depth = depth
+        row = pending.pop()
         rows.append(row)
-        pending += [(child, depth + 1) for child in reversed(row.children)]
+        pending += row.children[::-1]
     return rows
 
 
@@ -191,10 +193,14 @@ def _gaps(whole: Period, covered: Iterable[Period]) -> list[Period]:
     [(0, 1), (2, 5)]
     """
     gaps, (now, last) = [], whole
-    for start, end in [*sorted(covered), (last, last)]:
-        if min(start, last) > now + ROUNDING:
-            gaps.append((now, min(start, last)))
+    for start, end in sorted(covered):
+        if start >= last:
+            break
+        if start > now + ROUNDING:
+            gaps.append((now, start))
         now = max(now, end)
+    if last > now + ROUNDING:
+        gaps.append((now, last))
     return gaps
 
 
@@ -241,18 +247,15 @@ def _follow_critical_path(top: Row, rows: Sequence[Row], *, is_journey: bool) ->
     """Mark what held the trace up. In a journey, a row counts until all that it started ends."""
     every = [top, *rows]
     ends: dict[Row, float] = {}
-    for row in reversed(every):
-        later = [ends[child] for child in row.children] if is_journey else []
-        ends[row] = max([row.end, *later])
     nodes: dict[Row, dict[str, Any]] = {}
-    for number, row in enumerate(every):
+    inside: dict[int | None, list[dict[str, Any]]] = {}
+    for number, row in reversed([*enumerate(every)]):
+        end = ends[row] = max([row.end, *map(ends.__getitem__, row.children if is_journey else ())])
         # A cancelled call ends with the one that superseded it, such as a hedge, and must lose.
-        end = ends[row] - ROUNDING * (row.leg.state == "cancelled")
+        end -= ROUNDING * (row.leg.state == "cancelled")
         times = {"start": row.start, "time": end, "duration": end - row.start}
         nodes[row] = {"sequence": number, "kind": "server", "outcome": row.leg.state, **times}
-    inside: dict[int | None, list[dict[str, Any]]] = {
-        number: [nodes[child] for child in row.children] for number, row in enumerate(every)
-    }
+        inside[number] = [*map(nodes.__getitem__, row.children)]
     for step in path_steps(nodes[top], inside):
         if step["time"] > step["start"] + 2 * ROUNDING:
             every[step["sequence"]].critical.append((step["start"], step["time"]))

@@ -229,18 +229,17 @@ class _Legs:
             # Its parent is the code that sent it, which is often not a part of its session.
             parent = self._sessions.get(node["number"], parent)
         call = self._calls.get(key, {})
-        work = node | {"error": call.get("error", node.get("reason"))}
-        leg = leg_of(key, parent, node["stage"], work | {"operation": call.get("operation")})
-        leg = leg._replace(doubt=self._doubt(node), is_idle=node["is_waiting"])
+        error = call.get("error", node.get("reason"))
+        work = node | {"error": error, "operation": call.get("operation")}
+        more = {"doubt": self._doubt(node), "is_idle": node["is_waiting"]}
         if kind == MESSAGE:
-            return leg._replace(role="message", detail=node["type"], sender=node["from"])
-        if kind == SESSION:  # outside its handlers, a built-in protocol only waits for timers
-            return leg._replace(
-                role="session", is_idle=node["is_built_in"] or leg.state == "timeout"
-            )
-        if kind in self._wrappers:
-            leg = leg._replace(role="wrapper")
-        return leg._replace(attempt=node["attempt"])
+            more.update(role="message", detail=node["type"], sender=node["from"])
+        elif kind == SESSION:  # outside its handlers, a built-in protocol only waits for timers
+            more.update(role="session", is_idle=node["is_built_in"] or node["outcome"] == "timeout")
+        else:
+            role = "wrapper" if kind in self._wrappers else "call"
+            more.update(role=role, attempt=node["attempt"])
+        return leg_of(key, parent, node["stage"], work, **more)
 
     def _doubt(self, node: Node) -> str:
         """Return why the own time of a node may not all be work, as `lab.breakdown` would."""

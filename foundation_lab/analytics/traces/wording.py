@@ -5,14 +5,14 @@ from __future__ import annotations
 import math
 import re
 from collections import defaultdict
-from functools import cache
+from functools import cache, partial
 from typing import TYPE_CHECKING, Final
 
 from foundation_lab.analytics.run_names import names_in
 from foundation_lab.analytics.traces.legs import IN_FLIGHT, REQUEST, WAITING
 from foundation_lab.analytics.traces.rows import rows_of
 from foundation_lab.charts.drawing.incidents import with_downtime
-from foundation_lab.charts.drawing.texts import LONGEST_LONE_NAME, shortened
+from foundation_lab.charts.drawing.texts import LONGEST_LONE_NAME, shortened, without_middle
 from foundation_lab.charts.shapes.waterfall import MODEL_TIME, Phase, Span, Waterfall
 from foundation_lab.measures.items import ROUNDING
 from foundation_lab.prose import code, of_stream, plain, statement_of
@@ -42,8 +42,9 @@ _RANDOM_ID: Final = re.compile(r"(?!0000)([0-9a-f]{8})[0-9a-f-]{8,}")
 
 _BEFORE_RETRIES: Final = {"backoff", "retry delay"}
 
-_LONGEST_TEXT: Final = 44
 _MOST_DOUBTS: Final = 2
+
+_short: Final = partial(without_middle, longest=44)
 
 
 class Narrator:
@@ -57,7 +58,7 @@ class Narrator:
         self._in_model_time = has_unknown_unit(recording)
         self._text = cache(number_text if self._in_model_time else duration_text)
         self._unit = " time units" if self._in_model_time else ""
-        self._labels: dict[str, str] = {}
+        self._faults_text = cache(lambda *faults: plain(name_faults(faults)))
 
     def waterfall(self, trace: Trace, most: int, *, is_slowest: bool = False) -> Waterfall:
         """Return a trace with at most so many rows."""
@@ -90,9 +91,9 @@ class Narrator:
         parts.append(f"started at {self._moment(begin)}")
         faults = [each for each in self._faults if each[2] <= end and begin < each[3]]
         if active := [each[:2] for each in faults if each[2] <= begin]:
-            parts[-1] += f", during {plain(name_faults(active))}"
+            parts[-1] += f", during {self._faults_text(*active)}"
         if later := [each[:2] for each in faults if each[:2] not in active]:
-            parts.append(f"ran into {plain(name_faults(later))}")
+            parts.append(f"ran into {self._faults_text(*later)}")
         return " · ".join(filter(None, parts))
 
     def _moment(self, time: float) -> str:
@@ -141,12 +142,13 @@ class Narrator:
     def _span(self, row: Row, axis: Period, unit: float, columns: Sequence[Phase]) -> Span:
         leg, (begin, end) = row.leg, axis
         total = self._text(row.end - row.start if leg.is_timed else None)
-        seconds = [row.seconds(phase) for phase in columns]
-        parts = [*((Phase.BELOW, *each) for each in row.in_calls), *row.parts]
+        figures = ["≥ " * math.isinf(leg.end) + total]
+        figures += [self._text(each) if each else "" for each in map(row.seconds, columns)]
+        parts = [(Phase.BELOW, *each) for each in row.in_calls] + row.parts
         # A call that lost a race is no harm.
         is_harm = leg.has_failed and (leg.state != "cancelled" or not row.depth)
         return Span(
-            name=" → ".join(self._label(each) for each in (leg.sender, leg.name) if each),
+            name=" → ".join(map(self._label, filter(None, (leg.sender, leg.name)))),
             detail=" · ".join(filter(None, _details(row, is_harm=is_harm))),
             failure=_short(leg.error or leg.state) if is_harm else "",
             colour=self._names.colour(leg.name),
@@ -154,21 +156,16 @@ class Narrator:
             start=(row.start - begin) / unit,
             end=(row.end - begin) / unit,
             parts=[(phase, (a - begin) / unit, (b - begin) / unit) for phase, a, b in parts],
-            figures=[
-                "≥ " * math.isinf(leg.end) + total,
-                *(self._text(each) if each else "" for each in seconds),
-            ],
+            figures=figures,
             is_aside=not row.is_awaited and row.start < min(row.end, end - ROUNDING),
             rank=row.rank,
         )
 
     def _label(self, name: str) -> str:
         """Return a whole name if it fits, since the labels of two families may be the same."""
-        if name not in self._labels:
-            label = self._names.label(name)
-            is_short = len(name) <= LONGEST_LONE_NAME or not label.startswith("…")
-            self._labels[name] = shortened(name if is_short else label)
-        return self._labels[name]
+        if len(name) > LONGEST_LONE_NAME and (label := self._names.label(name)).startswith("…"):
+            return shortened(label)
+        return shortened(name)
 
     def _notes(self, trace: Trace, rows: Sequence[Row], end: float) -> Iterator[str]:
         doubtful = [row.leg for row in rows if row.seconds(Phase.EITHER)]
@@ -211,11 +208,3 @@ def _cause(trace: Trace, rows: Sequence[Row]) -> str:
     if service is None or service == trace.whole.name:
         return code(shortened(error))
     return f"{code(shortened(error))} at {code(shortened(service))}"
-
-
-def _short(text: str) -> str:
-    """Shorten a text in its middle, since paths and methods differ at their ends."""
-    line = shortened(text, len(text) + _LONGEST_TEXT)
-    if len(line) <= _LONGEST_TEXT:
-        return line
-    return f"{line[: _LONGEST_TEXT // 3]}…{line[_LONGEST_TEXT // 3 - _LONGEST_TEXT + 1 :]}"

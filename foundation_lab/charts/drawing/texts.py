@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 import unicodedata
 from collections.abc import Iterable
+from functools import cache, lru_cache
 from typing import Any, Final
 
 from foundation_lab.recording.work.kinds import Kind, words_for
@@ -42,6 +43,7 @@ _LINE_HEIGHT: Final = 1.35
 """The height of a line as a share of the font's size; plotly's is 1.3."""
 
 
+@lru_cache(maxsize=1024)  # a page repeats its names and values hundreds of times
 def shortened(text: str, longest: int = LONGEST_LONE_NAME) -> str:
     """Return a text in one line, with at most `longest` characters.
 
@@ -61,6 +63,14 @@ def start_of(text: str, longest: int) -> str:
     """Return the first characters of a text in one line, with an ellipsis if there are more."""
     line = shown_text(text).replace("\n", " ")  # a cut could leave half of a secret
     return truncated(line, longest)
+
+
+def without_middle(text: str, longest: int) -> str:
+    """Return a text in one line, shortened in its middle. Paths and methods differ at the end."""
+    line = shortened(text, len(text) + longest)
+    if len(line) <= longest:
+        return line
+    return f"{line[: longest // 3]}…{line[longest // 3 - longest + 1 :]}"
 
 
 def as_title(clause: str) -> str:
@@ -86,9 +96,7 @@ def call_name(call: dict[str, Any], longest: int) -> str:
     operation = call.get("operation")
     if not operation or operation == call["service"]:
         return shortened(f"{call['kind']} {call['service']}")
-    if len(operation) > longest:  # paths and methods differ at their ends
-        operation = f"{operation[: longest // 3]}…{operation[longest // 3 - longest + 1 :]}"
-    return f"{shortened(call['service'])}: {shortened(operation, longest)}"
+    return f"{shortened(call['service'])}: {without_middle(operation, longest)}"
 
 
 def span_text(what: str, start: float, duration: float) -> str:
@@ -131,6 +139,7 @@ def text_height(text: str, size: float = 12) -> float:
     return _LINE_HEIGHT * size * len(text.split("\n"))
 
 
+@cache
 def _character_width(character: str) -> float:
     if unicodedata.east_asian_width(character) in {"W", "F"}:
         return 2 * _USUAL_CHARACTER

@@ -154,13 +154,15 @@ def _text(mark: Mark, n: int, values: Sequence[float], ruler: Ruler, *known: str
         ends = [value if end == values[0] else ruler.amount(end, mark.unit) for end in values[1:]]
         if len(set(ends)) > 1 and all(map(math.isfinite, values)):
             value = f"{value} [{', '.join(ends)}]"
-        if isinstance(mark, Line):  # its text is a remark on the value, and a dot's is a name
+        if not text:
+            text = value
+        elif isinstance(mark, Line):  # its text is a remark on the value, and a dot's is a name
             remark = _without(f"{text}: ", *known).removesuffix(": ")
             text = value + (remark and f" ({remark})")
         else:
-            text = ": ".join(filter(None, [text, value]))
+            text = f"{text}: {value}"
     lines = _without(text, *known).split("\n")
-    return "\n".join(shortened(line, LONGEST_TOOLTIP) for line in lines)
+    return "\n".join([shortened(line, LONGEST_TOOLTIP) for line in lines])
 
 
 def _offers(requests: Sequence[Request | None], n: int, y: float, line: int = 0) -> list[Offer]:
@@ -224,7 +226,8 @@ def _joint_track(curves: Sequence[_Curve], x: Ruler) -> Track:
         curves = sorted(curves, key=lambda curve: curve.is_thin)
     lefts, rights = _stops_of(curves, x)
     found = [curve.points_at((lefts + rights) / 2) for curve in curves]
-    heights = [curve.ruler.scale.shares(curve.values[0]) for curve in curves]
+    heights = [curve.ruler.scale.shares(curve.values[0]).tolist() for curve in curves]
+    values = [curve.values.T.tolist() for curve in curves]
     thin = {line for line, curve in enumerate(curves) if curve.is_thin}
     stops = []
     for left, right, *points in zip(lefts.tolist(), rights.tolist(), *found, strict=True):
@@ -234,10 +237,10 @@ def _joint_track(curves: Sequence[_Curve], x: Ruler) -> Track:
         lower = {line for _, line in sorted(rank for rank in ranks if rank[0] >= 0)[:-_MOST_THIN]}
         for line, n in present.items():
             if line not in lower:
-                mark, *_, values, ruler = curves[line]
+                mark, ruler = curves[line].mark, curves[line].ruler
                 known = mark.name, heading, mark.name
-                texts[line] = _text(mark, n, values[:, n].tolist(), ruler, *known)
-                offers += _offers(mark.requests, n, float(heights[line][n]), line)
+                texts[line] = _text(mark, n, values[line][n], ruler, *known)
+                offers += _offers(mark.requests, n, heights[line][n], line)
         if len(thin) > _MOST_THIN:
             texts.append(f"and {len(lower):,} lower" if lower else "")
         stops.append(Stop(left, right, None, heading, texts, offers))

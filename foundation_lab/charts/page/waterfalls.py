@@ -7,6 +7,7 @@ letters, in which a text is its number in a list, and a sentence the numbers of 
 from __future__ import annotations
 
 from functools import lru_cache
+from itertools import chain
 from string import ascii_lowercase, ascii_uppercase
 from typing import TYPE_CHECKING, Any, Final
 
@@ -84,16 +85,18 @@ def figure_of_waterfall(chart: WaterfallChart) -> tuple[str, int, dict[str, Any]
 def _span(span: Span, length: float) -> list[int | str]:
     scale = _WHOLE / (length or 1)
 
-    def period(start: float, end: float) -> tuple[int, int]:
-        left, right = (min(max(round(time * scale), 0), _WHOLE) for time in (start, end))
-        return left, right - left
+    def place(time: float) -> int:
+        return min(max(round(time * scale), 0), _WHOLE)
 
-    parts = (part for part in span.parts if part[1] < length)
-    bars = dict.fromkeys((_PHASES[phase], *period(start, end)) for phase, start, end in parts)
+    bars: dict[tuple[int, int, int], None] = {}
+    for phase, start, end in span.parts:
+        if start < length:
+            left = place(start)
+            bars[_PHASES[phase], left, place(end) - left] = None
     return [
-        *(span.depth, span.rank, span.is_aside, span.outlasts(length), sum(period(0, span.end))),
+        *(span.depth, span.rank, span.is_aside, span.outlasts(length), place(span.end)),
         *(span.name, span.detail, span.failure, variable(span.colour), *span.figures),
-        *(number for bar in bars for number in bar),
+        *chain.from_iterable(bars),
     ]
 
 

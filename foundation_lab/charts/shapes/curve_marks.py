@@ -273,14 +273,12 @@ def _held_to_their_ends(steps: Steps, ends: Numbers) -> Steps:
     x, y = np.asarray(steps.x), floats(steps.y)
     is_adjacent = x[1:] - ends[:-1] < (ends - x)[:-1] / 2
     is_followed = np.append(~np.isnan(y[1:]) & is_adjacent, [False])
-    last = np.flatnonzero(~np.isnan(y) & ~is_followed)
-    places = np.repeat(last + 1, 2)
-    sources = np.insert(np.arange(len(y)), places, last.repeat(2))
-    values = np.column_stack([y[last], np.full(len(last), np.nan)]).ravel()
+    is_last = ~np.isnan(y) & ~is_followed
+    sources, copies = np.nonzero(is_last[:, None] | [True, False, False])  # step, end and gap
     return replace(
         steps,
-        x=np.insert(x, places, ends[last].repeat(2)),
-        y=np.insert(y, places, values),
+        x=np.where(copies, ends[sources], x[sources]),
+        y=np.where(copies > 1, np.nan, y[sources]),
         texts=[steps.texts[place] for place in sources.tolist()] if len(steps.texts) else (),
         requests=[steps.requests[place] for place in sources.tolist()] if steps.requests else (),
     )

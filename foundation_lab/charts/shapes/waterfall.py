@@ -9,7 +9,7 @@ from __future__ import annotations
 import math
 from collections import defaultdict
 from dataclasses import dataclass, replace
-from enum import Enum
+from enum import StrEnum
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from foundation_lab.charts.drawing.canvas import Canvas
@@ -43,7 +43,7 @@ _LONGEST_NAME: Final = 72
 """The characters of a row's name, with its operation and its wrappers."""
 
 
-class Phase(Enum):
+class Phase(StrEnum):
     """What a span did for some time, in the words of the legend."""
 
     WAITING = "waiting"
