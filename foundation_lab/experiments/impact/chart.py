@@ -142,7 +142,8 @@ def _acting_together(impact: Impact) -> dict[str, dict[str, Items]]:
 def _work(impact: Impact, panel: _Panel) -> dict[tuple[str, str], Items]:
     """Return the work behind each line of a panel, by the line's name and colour."""
     pair, names = panel.stream.pair.whole, names_in(impact.recording, with_resources=False)
-    own = names.colours.get(pair.group or "", BLACK)
+    streams = [pair.group] if pair.group else pair.after.groups
+    own = names.colours.get(streams[0], BLACK) if len(streams) == 1 else BLACK
     work = {("without any fault", GREY): pair.before, ("the run", own): pair.after}
     singles = dict(islice(_acting_together(impact).items(), _MOST_SINGLES))
     free = colours_of([*(name for name in names.colours if name in names.streams), *singles])
