@@ -9,11 +9,15 @@ import numpy as np
 
 from foundation_lab.analytics.streams.end_to_end import explored_streams
 from foundation_lab.analytics.usage.reading import usage_rows
+from foundation_lab.charts.drawing.incidents import with_downtime
 from foundation_lab.charts.drawing.labels import short_labels
+from foundation_lab.charts.drawing.scales import round_step
 from foundation_lab.charts.names import Names
 from foundation_lab.charts.palette import COLOURED_NAMES, colours_of
 from foundation_lab.documents.blocks import Context
+from foundation_lab.measures.items import ROUNDING
 from foundation_lab.recording import overview
+from foundation_lab.recording.excerpt import whole_run
 from foundation_lab.recording.fault_spans import fault_spans
 from foundation_lab.recording.remembered import once_per_run
 from foundation_lab.recording.time_units import formatter_of
@@ -26,12 +30,15 @@ if TYPE_CHECKING:
     from foundation_lab.analytics.streams.streams import Stream
     from foundation_lab.recording.events import Events
 
+MOST_WINDOWS: Final = 60
+"""The most windows of an overview by default. A phone then has about five pixels for each."""
+
 FEW_RESOURCES: Final = 8
 """With more resources, having a queue is too common to deserve a colour."""
 
 
 class Severity(NamedTuple):
-    """The failures and the p99 of a stream, which decide whether one of many gets a colour."""
+    """The failures and the peak p99 of a stream, which decide if one of many gets a colour."""
 
     failures: float
     tail: float
@@ -47,7 +54,7 @@ def facts_of(run: Events) -> list[str]:
     """Return the parts of that line after the name."""
     facts = run.facts
     if facts.is_simulated:
-        faults = len(fault_spans(run))
+        faults = _fault_count(run)
         about = [f"seed {facts.seed}", simulated(run)]
         if facts.warm_up:
             about.append(f"warm-up until {formatter_of(run).time(facts.warm_up)}")
@@ -58,6 +65,15 @@ def facts_of(run: Events) -> list[str]:
     if facts.status != "complete":
         about.append(facts.status)
     return about
+
+
+def _fault_count(run: Events) -> int:
+    """Count the faults. A part of a run also has those that began before it and are still on."""
+    own = len(fault_spans(run))
+    if whole_run(run) is run:
+        return own
+    faults, start = with_downtime(whole_run(run)), run.horizon[0]
+    return own + int(((faults["start"] < start - ROUNDING) & (faults["end"] > start)).sum())
 
 
 def simulated(run: Events) -> str:
@@ -84,7 +100,7 @@ def names_in(*runs: Events, with_resources: bool = True) -> Names:
 
     The colours go to clients, other streams, the targets of faults, and then resources with a
     queue. If there are more streams than colours, only the one with the most failures and the
-    slowest get one.
+    one with the highest peak get one.
 
     Args:
         runs: Usually one.
@@ -112,8 +128,10 @@ def _names_in(runs: Sequence[Events], *, with_resources: bool) -> Names:
     for row in rows:
         queues[row["resource"]] = queues.get(row["resource"]) or row["mean_queue"] or 0
     severities = dict.fromkeys((stream.name for stream in own), Severity(0, 0))
-    for stream in own if len(severities) > COLOURED_NAMES else ():  # or else all get a colour
-        severities[stream.name] = Severity(*map(max, severities[stream.name], _severity(stream)))
+    for stream in streams if len(severities) > COLOURED_NAMES else ():  # or else all get a colour
+        name = journeys.get(stream.name, stream.name)  # a journey has the colour of its client
+        if name in severities:
+            severities[name] = Severity(*map(max, severities[name], _severity(stream)))
     names = names_among(severities, journeys, targets, queues)
     return replace(names, streams=frozenset(each.name for each in streams))
 
@@ -139,6 +157,18 @@ def names_among(
 
 
 def _severity(stream: Stream) -> Severity:
-    latencies = stream.items.latencies
-    tail = float(np.quantile(latencies, 0.99)) if len(latencies) else 0
-    return Severity(stream.items.failures, tail)
+    """Return the failures, and the highest p99 in the windows of an overview, as its headline."""
+    items, (first, last) = stream.items, stream.recording.horizon
+    first = max(first, stream.recording.facts.warm_up or first)
+    starts = items.start[items.has_latency] - first + ROUNDING
+    latencies = items.latencies[starts >= 0]
+    if not len(latencies):
+        return Severity(items.failures, 0)
+    windows = starts[starts >= 0] // round_step(last - first, MOST_WINDOWS)
+    # Sorted by window and then by latency, each p99 lies at a known place in a single array.
+    _, counts = np.unique(windows, return_counts=True)
+    places = counts.cumsum() - counts + 0.99 * (counts - 1)
+    ascending = latencies[np.lexsort((latencies, windows))]
+    return Severity(
+        items.failures, float(np.interp(places, np.arange(len(ascending)), ascending).max())
+    )

@@ -5,7 +5,7 @@ import re
 import pytest
 import simpy
 
-from foundation_lab import analytics, lab
+from foundation_lab import analytics, lab, telemetry
 from foundation_lab.analytics.run_tables.simpy_models import model_processes
 from foundation_lab.analytics.run_tables.waiting import finding
 from foundation_lab.charts.page.graphic import graphic_of
@@ -225,3 +225,20 @@ def test_plots_show_the_items_of_a_queue_as_those_that_wait():
     assert (bars["mean wait"], bars["mean queue length"]) == (24.5, 25)
     _, queue, _ = charts.utilisation(recording, window=50).data
     assert list(queue.y) == [12.5, 37.5]
+
+
+def test_findings_open_with_a_bottleneck_that_the_verdict_leaves_out():
+    def patient(env, nurse):
+        with telemetry.span("visit"), nurse.request() as turn:
+            yield turn
+            yield env.timeout(30)
+
+    with lab.record() as runs:
+        env = simpy.Environment()
+        nurse = simpy.Resource(env)
+        for _ in range(3):
+            env.process(patient(env, nurse))
+        env.run(until=120)
+    findings = render(runs[0]).partition(">Findings<")[2]
+    assert findings.index("The bottleneck is") < findings.index(">Evidence<")
+    assert findings.count("The bottleneck is") == 1

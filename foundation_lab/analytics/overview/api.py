@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.analytics.explore.dispatch import survey_of
@@ -16,11 +16,12 @@ from foundation_lab.analytics.named_series.table import holds_series
 from foundation_lab.analytics.objectives.display import card_of as objectives_card
 from foundation_lab.analytics.overview.card import card_of
 from foundation_lab.analytics.overview.components import without_idle_balancers
+from foundation_lab.analytics.overview.faults import without_bystanders
 from foundation_lab.analytics.overview.kinds import RESOURCE, STREAM
 from foundation_lab.analytics.overview.observing import observe_run, run_of
 from foundation_lab.analytics.overview.result import Overview
 from foundation_lab.analytics.overview.runs import Purpose, Runs
-from foundation_lab.analytics.run_names import context_of, names_in
+from foundation_lab.analytics.run_names import MOST_WINDOWS, context_of, names_in
 from foundation_lab.analytics.runs import RUN, Sweep
 from foundation_lab.analytics.streams.end_to_end import explored_streams
 from foundation_lab.charts.drawing.incidents import lanes_of_runs
@@ -37,9 +38,6 @@ if TYPE_CHECKING:
     from foundation_lab.charts.names import Names as RunNames
     from foundation_lab.documents.blocks import Context
     from foundation_lab.units.clock import Moment
-
-_WINDOWS: Final = 60
-"""The most windows by default. A phone then has about five pixels for each."""
 
 
 @explains_keywords
@@ -138,7 +136,7 @@ def overview_of(data: Any, query: Query, purpose: Purpose = Purpose.NOTEBOOK) ->
     origin = min(map(query.origin_in, scopes))
     length = max(scope.period[1] for scope in scopes) - origin
     if (windows := query.windows) is None:
-        windows = Windows(width := round_step(length, _WINDOWS), width)
+        windows = Windows(width := round_step(length, MOST_WINDOWS), width)
     else:
         sizes = [size for one in survey.variants for run in one.replicates for size in run.sizes]
         windows.require_few(length, sizes)
@@ -156,11 +154,13 @@ def overview_of(data: Any, query: Query, purpose: Purpose = Purpose.NOTEBOOK) ->
             run_of(label, seen.run.scope, [seen], origin, windows, is_sweep=False)
             for label, seen in zip(_labels(data, survey), each, strict=True)
         ]
+    if isinstance(data, Events):
+        every = [without_bystanders(run, data) for run in every]
     lanes = lanes_of_runs([(run.label, run.lanes) for run in every])
     for_report = purpose is Purpose.REPORT
     runs = Runs(without_idle_balancers(every), lanes, origin, windows, is_sweep, for_report)
     runs = runs._replace(is_excerpt=(query.start, query.end) != (None, None))
-    runs = runs._replace(names=_names(data, runs))
+    runs = runs._replace(names=_names(data, runs), has_chosen_streams=bool(query.streams))
     objectives = None
     if is_sweep and data._objectives is not None and data._objectives.targets:
         objectives = objectives_card(data._objectives)

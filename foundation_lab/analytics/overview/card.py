@@ -23,14 +23,14 @@ if TYPE_CHECKING:
 
 def card_of(runs: Runs, survey: Survey[Any], objectives: Card | None) -> Card:
     """Return the verdict with the table of streams. Only a sweep has a card of `objectives`."""
-    headline, details = verdict_on(runs, objectives.headline if objectives else "")
+    headline, *details = verdict_on(runs, objectives.headline if objectives else "")
     # The analyses decide the context, and the cautions on the runs and their unfinished work.
     method = list(_method(runs))
     card = survey.result("overview", headline.removesuffix("."), {}, [], footer=method)._card
     return replace(
         card,
         table=of_streams(runs),
-        details=[details],
+        details=details,
         cautions=list(dict.fromkeys([*card.cautions, *_on_runs(runs, survey)])),
         figures=figures_of(runs),
     )

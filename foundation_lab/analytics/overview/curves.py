@@ -195,12 +195,15 @@ def _names_of_tracks(runs: Runs) -> Names:
     def highest(pairs: Pairs, total: str) -> float:
         return float(np.nan_to_num([track.totals[total] or 0 for _, track in pairs]).max())
 
+    def peak(pairs: Pairs) -> float:
+        return max(float(np.nan_to_num(track.windows[TAIL]).max(initial=0)) for _, track in pairs)
+
     streams, resources = runs.by_name(STREAM), runs.by_name(RESOURCE)
     journeys = {end_to_end_name(name): name for name in streams}
     backdrops = filter(None, (run.scope.backdrop for run in runs.every))
     return names_among(
         {
-            name: Severity(highest(pairs, "failed"), highest(pairs, TAIL))
+            name: Severity(highest(pairs, "failed"), peak(pairs))
             for name, pairs in streams.items()
             if name not in journeys
         },

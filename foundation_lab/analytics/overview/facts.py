@@ -6,16 +6,16 @@ import math
 from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
 from foundation_lab.analytics.overview.kinds import RESOURCE, STREAM
-from foundation_lab.measures.open_figures import bounds_of
+from foundation_lab.analytics.streams.marking import USUAL
+from foundation_lab.measures.open_figures import bounds_of, nearest
 from foundation_lab.recording.work.kinds import JOURNEYS, REQUESTS
 from foundation_lab.units.values import OpenFigure, is_number
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Sequence
 
-    from foundation_lab.analytics.overview.runs import Run, Runs
+    from foundation_lab.analytics.overview.runs import Fault, Run, Runs
     from foundation_lab.analytics.overview.tracks import Track
-    from foundation_lab.charts.drawing.chart import Lane
 
 _Fact = TypeVar("_Fact")
 
@@ -98,13 +98,18 @@ def failures_in(runs: Runs) -> list[tuple[Run, Tally]]:
     return _extremes(alike, lambda tally: bounds_of(tally.affected))
 
 
-def faults_during(run: Run, peak: Peak) -> list[Lane]:
-    """Return the faults that overlap the window of a peak."""
-    return [
-        lane
-        for lane in run.lanes
-        if any(start < peak.end and peak.start < end for start, end in lane.spans)
-    ]
+def faults_during(run: Run, peak: Peak) -> list[Fault]:
+    """Return the faults in the window of a peak, or else those that its slowest work ran into.
+
+    There are none if the peak is hardly above the p99 before the first fault.
+    """
+    if is_number(usual := peak.stream.totals["p99_before_faults"]):
+        before, after = nearest(usual, peak.value)
+        if after <= before * (1 + USUAL.harm):
+            return []
+    later = [each for each in run.faults if each.end > peak.start or each.start >= peak.start]
+    active = [each for each in later if each.start < peak.end]
+    return active or [each for each in later if each.start < peak.start + bounds_of(peak.value).low]
 
 
 def tallies_of(run: Run, metric: str) -> list[Tally]:

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 from foundation_lab.analytics.overview import facts
 from foundation_lab.analytics.overview.wording import percentile_name, window_text
 from foundation_lab.documents.blocks import KeyFigure
+from foundation_lab.measures.open_figures import bounds_of
 from foundation_lab.prose import code
 from foundation_lab.units.formatting import count_text, plural
 from foundation_lab.units.values import COUNT, SECONDS, SHARE, is_number
@@ -18,20 +19,32 @@ if TYPE_CHECKING:
     from foundation_lab.analytics.overview.tracks import Track
 
 
-def figures_of(runs: Runs) -> list[KeyFigure]:
-    """Return the failures, the slowest stream and the longest wait, or two extreme runs."""
+def figures_of(runs: Runs, *, omits_misses: bool = False) -> list[KeyFigure]:
+    """Return the failures, the slowest stream and the longest wait, or two extreme runs.
+
+    `omits_misses` is for a report, in which each missed objective already has a figure.
+    """
     if runs.are_several:
         return list(_of_several(runs))
     (run,) = runs.every
     figures = [_failures(*pair) for pair in facts.failures_in(runs)]
     if peak := facts.highest_peak(run):
-        figures += [_median(run, peak.stream), _tail(runs, run, peak)]
-    if resource := facts.longest_wait(run):
+        own = {"p50": _median(run, peak.stream), "p99": _tail(runs, run, peak)}
+        missed = _missed(peak.stream) if omits_misses else set()
+        figures += [figure for metric, figure in own.items() if metric not in missed]
+    resource = facts.longest_wait(run)
+    if resource and not (omits_misses and "mean_wait" in _missed(resource)):
         write, busy = run.scope.write, resource.totals["utilisation"]
         wait = write.value(resource.totals["mean_wait"], SECONDS)
         use = f"{write.value(busy, SHARE)} busy" if is_number(busy) else ""
         figures.append(KeyFigure(f"{code(resource.name)} mean wait", wait, use))
     return figures
+
+
+def _missed(track: Track) -> set[str]:
+    """Return the totals that miss an objective."""
+    limits = (limit for limit in track.limits if limit.is_about(track.totals))
+    return {limit.metric for limit in limits if limit.verdict.verdict == "missed"}
 
 
 def _of_several(runs: Runs) -> Iterator[KeyFigure]:
@@ -55,9 +68,14 @@ def _failures(run: Run, tally: facts.Tally) -> KeyFigure:
 
 def _median(run: Run, stream: Track) -> KeyFigure:
     totals = stream.totals
-    count = count_text(int(totals["count"]), stream.label.noun)
+    low, high = map(int, bounds_of(totals["timed"]))
+    count = count_text(low, stream.label.noun)
+    if is_number(totals["failed"]) and totals["failed"]:
+        count = f"{low:,} {'success' if low == 1 else 'successes'}"
     value = run.scope.write.value(totals["p50"], SECONDS)
-    return KeyFigure(percentile_name(stream, "p50"), value, f"over {count}")
+    return KeyFigure(
+        percentile_name(stream, "p50"), value, f"over {'at least ' * (low < high)}{count}"
+    )
 
 
 def _tail(runs: Runs, run: Run, peak: facts.Peak) -> KeyFigure:

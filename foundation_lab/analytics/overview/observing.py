@@ -12,7 +12,7 @@ from foundation_lab.analytics.explore.replicates import small_enough
 from foundation_lab.analytics.explore.windows import Windows
 from foundation_lab.analytics.judging.run_verdicts import verdict_table
 from foundation_lab.analytics.overview.components import component_tracks
-from foundation_lab.analytics.overview.faults import lanes_in
+from foundation_lab.analytics.overview.faults import faults_in, lanes_in
 from foundation_lab.analytics.overview.limits import Limits
 from foundation_lab.analytics.overview.pooling import summed_processes, tracks_of
 from foundation_lab.analytics.overview.runs import Purpose, Run
@@ -56,7 +56,9 @@ def observe_run(
             tracks += component_tracks(recording, edges, limits, with_resources=not omits)
             run = run._replace(processes=process_counts(recording, *source.scope.period))
         problems = problems_of(recording.facts)
-        run = run._replace(problems=problems, lanes=list(lanes_in(source)), cautions=cautions)
+        run = run._replace(
+            problems=problems, lanes=lanes_in(source), faults=faults_in(source), cautions=cautions
+        )
     return Observed(run, small_enough(source, windows_between(edges).tolist(), runs or 1))
 
 
@@ -87,6 +89,7 @@ def run_of(
         problems=list(dict.fromkeys(text for seed in seeds for text in seed.problems)),
         processes=summed_processes([seed.processes for seed in seeds]),
         lanes=lanes,
+        faults=[each for each in run.faults if all(each in seed.faults for seed in seeds)],
         cautions=["faults whose times differ between seeds are not shown"] * differ,
     )
 

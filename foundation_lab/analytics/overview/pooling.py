@@ -14,7 +14,7 @@ from foundation_lab.measures.measure import measure
 from foundation_lab.measures.metrics import COLUMNS, Metric
 from foundation_lab.measures.open_figures import column_of, with_numbers
 from foundation_lab.measures.periods import windows_between
-from foundation_lab.units.values import PER_SECOND
+from foundation_lab.units.values import COUNT, PER_SECOND
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -27,6 +27,7 @@ _IN_WINDOWS: Final = ("throughput", "error_rate", "p50", "p99")
 _ARRIVALS: Final = Metric(
     "arrivals", PER_SECOND, "load", lambda t: (t.count + t.cut_off.size) / t.seconds
 )
+_TIMED: Final = Metric("timed", COUNT, "timed", lambda t: t.latencies.size)
 _SUMMED: Final = {"requests", "withdrawn", "preempted", "rejected", "hits", "lookups", "times_open"}
 """The counts of components. Their other figures are extremes or means across the seeds."""
 
@@ -41,7 +42,7 @@ def tracks_of(
     tracks = [own[0] if len(seeds) == 1 else _pooled(own) for own in by_name.values()]
     streams = {track.details.label: track for track in tracks if track.details}
 
-    totals = measure(study, "stream", metrics=_TOTALS)
+    totals = measure(study, "stream", metrics=(*_TOTALS, _TIMED))
     metrics = _ARRIVALS, *_IN_WINDOWS
     figures = measure(study, "stream", periods=windows_between(edges), metrics=metrics)
     columns = {name: column_of(figures, name) for name in figures.low}

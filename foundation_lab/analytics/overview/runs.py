@@ -32,6 +32,15 @@ class Purpose(Enum):
     """It has only the streams, which take much less time."""
 
 
+class Fault(NamedTuple):
+    """One occurrence of a fault on one target. A crash lasts until its target is back."""
+
+    kind: str
+    target: str
+    start: float
+    end: float
+
+
 class Run(NamedTuple):
     """One run, or the pooled seeds of one setting.
 
@@ -46,6 +55,7 @@ class Run(NamedTuple):
         processes: The counts of each process function of a SimPy model.
         lanes: Its faults, other than those that differ between its seeds.
         cautions: Caveats on its objectives and its faults.
+        faults: The occurrences that its verdict may name.
     """
 
     label: Any
@@ -58,6 +68,7 @@ class Run(NamedTuple):
     processes: Mapping[str, Mapping[str, int | None]]
     lanes: Sequence[Lane]
     cautions: Sequence[str]
+    faults: Sequence[Fault] = ()
 
 
 class Runs(NamedTuple):
@@ -71,6 +82,7 @@ class Runs(NamedTuple):
     for_report: bool = False
     is_excerpt: bool = False
     names: Names | None = None
+    has_chosen_streams: bool = False
 
     @property
     def are_several(self) -> bool:

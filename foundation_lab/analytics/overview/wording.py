@@ -7,8 +7,9 @@ from typing import TYPE_CHECKING, Final
 
 from foundation_lab.analytics.objectives.verdicts import period_of, subject_of
 from foundation_lab.analytics.overview import facts
-from foundation_lab.measures.open_figures import bounds_of, went
+from foundation_lab.measures.open_figures import bounds_of
 from foundation_lab.prose import code, of_stream, sentence, sentences
+from foundation_lab.recording.fault_names import name_faults
 from foundation_lab.recording.missing_data import IN_BRIEF, gaps_in
 from foundation_lab.recording.work.kinds import LATENCY
 from foundation_lab.units.formatting import count_text, first_few, joined
@@ -17,6 +18,7 @@ from foundation_lab.units.values import COUNT, SECONDS, OpenFigure, is_number
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
+    from foundation_lab.analytics.objectives.verdicts import Verdict
     from foundation_lab.analytics.overview.runs import Run, Runs
     from foundation_lab.analytics.overview.tracks import Track
     from foundation_lab.recording.schema import Facts
@@ -37,22 +39,37 @@ def problems_of(facts: Facts) -> list[str]:
     return list(dict.fromkeys(clauses))
 
 
-def verdict_on(runs: Runs, objectives: str) -> tuple[str, str]:
-    """Return the headline, and the `summary` if objectives leave no room for it there.
+def verdict_on(runs: Runs, objectives: str) -> list[str]:
+    """Return the headline and its details, which have the `summary` if objectives leave no room.
 
-    Only a sweep has a sentence on its `objectives`.
+    Only a sweep has a sentence on its `objectives`. Those of unchosen streams come last.
     """
-    first = sentences([objectives, *_for_each(runs, _problems_and_objectives)])
-    if objectives or not all(each.met for run in runs.every for each in run.verdicts):
-        return first, summary(runs)
-    return sentences([first, summary(runs)]), ""
+    scope = "in the whole run, " * runs.is_excerpt
+
+    def on_shown(run: Run) -> str:
+        own = _objectives(run, _shown_verdicts(runs, run))
+        return "; ".join([*run.problems, *[scope + "; ".join(own)] * bool(own)])
+
+    def on_others(run: Run) -> str:
+        shown = _shown_verdicts(runs, run)
+        others = [each for each in run.verdicts if each not in shown]
+        if all(each.met for each in others):
+            return ""
+        return f"elsewhere in the run, {'; '.join(_objectives(run, others))}"
+
+    first, rest = sentences([objectives, *_for_each(runs, on_shown)]), _for_each(runs, on_others)
+    period = ""
+    if runs.is_excerpt and (objectives or any(run.verdicts for run in runs.every)):
+        period = f"in {runs.every[0].scope.write.span(*runs.period)}, "
+    if objectives or not all(each.met for run in runs.every for each in _shown_verdicts(runs, run)):
+        return [first, summary(runs, period), *map(sentence, rest)]
+    return [sentences([first, summary(runs, period)]), *map(sentence, rest)]
 
 
-def summary(runs: Runs) -> str:
-    """Return the stuck work, the highest p99 and the failures."""
-    clauses = [*_for_each(runs, _stuck), _peaks(runs), _failures(runs)]
-    if any(clauses):
-        return sentences(clauses)
+def summary(runs: Runs, opening: str = "") -> str:
+    """Return the stuck work, the highest p99 and the failures, after some `opening` words."""
+    if clauses := [*filter(None, [*_for_each(runs, _stuck), _peaks(runs), _failures(runs)])]:
+        return sentences([opening + clauses[0], *clauses[1:]])
     streams = [stream for run in runs.every for stream in facts.streams_in(run)]
     total = int(sum(stream.totals["count"] for stream in streams))
     return sentence(f"{count_text(total, streams[0].label.noun)}, without durations or outcomes")
@@ -86,17 +103,23 @@ def _runs_text(runs: Runs, names: Sequence[str]) -> str:
     return first_few(names, _MOST_RUNS)
 
 
-def _problems_and_objectives(run: Run) -> str:
-    return "; ".join([*run.problems, *_objectives(run)])
+def _shown_verdicts(runs: Runs, run: Run) -> Sequence[Verdict]:
+    """Return the verdicts on the chosen streams, or all if none were chosen."""
+    if not runs.has_chosen_streams:
+        return run.verdicts
+    streams = facts.streams_in(run)
+    judged = [limit.verdict for stream in streams for limit in stream.limits]
+    names = {stream.name for stream in streams}
+    return [one for one in run.verdicts if one in judged or (one.undecided and one.client in names)]
 
 
-def _objectives(run: Run) -> list[str]:
-    """Count a run's objectives, and list all that are not met."""
-    if not run.verdicts:
+def _objectives(run: Run, verdicts: Sequence[Verdict]) -> list[str]:
+    """Count some objectives of a run, and list all that are not met."""
+    if not verdicts:
         return []
-    total, clock, clauses = count_text(len(run.verdicts), "objective"), run.scope.write.clock, []
+    total, clock, clauses = count_text(len(verdicts), "objective"), run.scope.write.clock, []
     for word, state in {"missed": "missed", "no verdict": "without a verdict"}.items():
-        own = [each for each in run.verdicts if each.verdict == word]
+        own = [each for each in verdicts if each.verdict == word]
         has_values = word == "missed" and len(own) <= _MOST_NAMED
         subjects = dict.fromkeys(
             subject_of(each) + f" was {each.observed_text}" * has_values + period_of(each, clock)
@@ -104,7 +127,7 @@ def _objectives(run: Run) -> list[str]:
         )
         if own:
             clauses.append(f"{len(own)} of {total} {state}: {', '.join(subjects)}")
-    return clauses or [f"{len(run.verdicts)} of {total} met"]
+    return clauses or [f"{len(verdicts)} of {total} met"]
 
 
 # -- Latency ---------------------------------------------------------------------------------------
@@ -125,13 +148,13 @@ def _peaks(runs: Runs) -> str:
 
 def _during_faults(run: Run, peak: facts.Peak) -> str:
     """Return the faults at the time of a peak, and the p99 before the run's first fault."""
-    names = [lane.what for lane in facts.faults_during(run, peak)]
-    if not names:
+    faults = [(each.kind, each.target) for each in facts.faults_during(run, peak)]
+    if not faults:
         return ""
-    text = f" during {joined(names) if len(names) <= _MOST_NAMED else f'{len(names)} faults'}"
-    usual = peak.stream.totals["p99_before_faults"]
-    has_risen = is_number(usual) and went(usual, peak.value, up=True)
-    if has_risen and _duration(run, usual) != _duration(run, peak.value):
+    kinds = dict.fromkeys(kind for kind, _ in faults)
+    names = [name_faults(each for each in faults if each[0] == kind) for kind in kinds]
+    text = f" during {joined(names) if len(names) <= _MOST_NAMED else f'{len(set(faults))} faults'}"
+    if is_number(usual := peak.stream.totals["p99_before_faults"]):
         text += f", up from {_duration(run, usual)}"
     return text
 

@@ -1,6 +1,7 @@
 """The key figures of a run with faults: failures, the two worst effects, and recovery.
 
 All are read from the rows of the fault table, so none can contradict the headline or the table.
+The headline is about one row, so a sum says what it adds up, and any other figure names its faults.
 """
 
 from __future__ import annotations
@@ -14,9 +15,10 @@ from foundation_lab.analytics.streams.end_to_end import is_derived
 from foundation_lab.documents.blocks import KeyFigure
 from foundation_lab.documents.cells import movement
 from foundation_lab.experiments.impact.ranking import leading_metric
-from foundation_lab.experiments.impact.wording import fault_name, subject_of
+from foundation_lab.experiments.impact.wording import fault_name, subject_of, times_of
 from foundation_lab.measures.metrics import KEY_PERCENTILES, LATENCIES, UNITS
 from foundation_lab.measures.open_figures import bounds_of
+from foundation_lab.prose import code
 from foundation_lab.units.formatting import count_text
 from foundation_lab.units.values import COUNT, SECONDS, Bounds, is_number
 
@@ -63,9 +65,13 @@ def fault_figures(
 
     def name(row: FaultRow) -> str:
         own = {(fault.kind, fault.target) for fault in row.faults}
-        if len(own) <= _MOST_NAMED and any((f.kind, f.target) not in own for f in every):
-            return fault_name(row.faults)
-        return "the fault" if len(row.faults) == 1 else "the faults"
+        others = {(fault.kind, fault.target) for fault in every.difference(row.faults)}
+        text = "the fault" if len(row.faults) == 1 else "the faults"
+        if is_named := len(own) <= _MOST_NAMED and bool(others - own):
+            text = fault_name(row.faults)
+        if own & others or (others and not is_named):
+            text += f" ({times_of(row.faults, write)})"
+        return text
 
     effects = _worst_effects(harms) or [(lead, metric) for metric in KEY_PERCENTILES]
     known = [(row, metric) for row, metric in effects if is_number(row.metrics.values[metric])]
@@ -89,9 +95,10 @@ def _extra_failures(
         extra[id(row)] = Bounds(with_faults.low - without.high, with_faults.high - without.low)
     total = _total(rows, extra, findings)
     is_harm = total.high > 0 and any("error_rate" in row.degraded for row in rows)
-    figure = KeyFigure(
-        "extra failures", write.bounds(*total, COUNT), "against a run without faults"
-    )
+    reference = "against a run without faults"
+    if parts := _parts([row for row in rows if extra[id(row)].high > 0], findings):
+        reference = f"{parts}, {reference}"
+    figure = KeyFigure("extra failures", write.bounds(*total, COUNT), reference)
     return figure._replace(tone="bad") if is_harm else figure
 
 
@@ -103,10 +110,22 @@ def _failures_during(
     if not rows:
         return []
     total = _total(rows, {id(row): bounds_of(row.metrics.failed) for row in rows}, findings)
-    first, *others = dict.fromkeys(map(subject_of, rows))
-    where = count_text(1 + len(others), "stream") if others else first
+    where = _parts(rows, findings) or f"in {subject_of(rows[0])}"
     value = write.bounds(*total, COUNT)
-    return [KeyFigure("failures until recovery", value, f"in {where}; no rerun", "bad")]
+    return [KeyFigure("failures until recovery", value, f"{where}; no rerun", "bad")]
+
+
+def _parts(rows: Sequence[FaultRow], findings: Sequence[Finding]) -> str:
+    """Return words such as "total of 7 fault periods in `web`", unless a sum has only one part."""
+    periods = sum(any(row.faults[0] in each.episode.faults for row in rows) for each in findings)
+    own = [row for row in rows if row.group is not None and not is_derived(row.kind)]
+    streams = list(dict.fromkeys(row.stream for row in own or rows))
+    where = count_text(len(streams), "stream")
+    if periods <= 1:
+        return f"total of {where}" if len(streams) > 1 else ""
+    if len(streams) == 1:
+        where = code(streams[0])
+    return f"total of {periods:,} fault periods in {where}"
 
 
 def _total(
@@ -179,12 +198,12 @@ def _end_of_faults(row: FaultRow) -> float:
 def _recovery(row: FaultRow, fault: str, write: Formatter) -> KeyFigure:
     is_open = any(each.is_open for each in row.culprits or row.faults)
     if row.recovered_at is None:
-        reference = f"from {fault} by {write.time(row.end)}"
+        reference = f"still degraded at {write.time(row.end)}, after {fault}"
         if is_open:
             reference = f"{fault} lasted to the end"
         if row.outcome == "unknown":
             return KeyFigure("recovery", "Unknown", reference if is_open else f"from {fault}")
-        return KeyFigure("recovery", "None", reference, "bad")
+        return KeyFigure("recovered", "No", reference, "bad")
     delay = row.recovered_at - _end_of_faults(row)
     value, reference = write.value(delay, SECONDS), f"after {fault} ended"
     if is_open or delay < 0:

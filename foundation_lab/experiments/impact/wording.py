@@ -97,7 +97,7 @@ def timed_name(faults: Sequence[Occurrence], write: Formatter) -> str:
     """Return words such as "`db` outage (20–30 s)"."""
     kinds = len({fault.kind for fault in faults})
     name = fault_name(faults) if kinds <= _MOST_NAMED else f"{kinds} kinds of fault"
-    return f"{name} ({_times(faults, write)})"
+    return f"{name} ({times_of(faults, write)})"
 
 
 def without_work(findings: Sequence[Finding], write: Formatter) -> str:
@@ -112,7 +112,7 @@ def label(row: FaultRow, write: Formatter) -> str:
     """Return the cell that names the faults of a row."""
     added = ", on top of the others" if row.compared_with == "other faults" else ""
     added += "" if row.is_isolated else ", no single cause"
-    return f"{fault_name(row.faults)}, {_times(row.faults, write)}{added}"
+    return f"{fault_name(row.faults)}, {times_of(row.faults, write)}{added}"
 
 
 def recovery(row: FaultRow) -> str | float | Remarked:
@@ -173,7 +173,8 @@ def reactions(finding: Finding) -> list[str]:
     return [*map(_reaction, finding.reactions)] if finding.episode.harms else []
 
 
-def _times(faults: Sequence[Occurrence], write: Formatter) -> str:
+def times_of(faults: Sequence[Occurrence], write: Formatter) -> str:
+    """Return words such as "20–30 s", "at 5 s" or "3 times in 10–40 s"."""
     start, end = min(fault.start for fault in faults), max(fault.end for fault in faults)
     if start == end:
         return f"at {write.time(start)}"

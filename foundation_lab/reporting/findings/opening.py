@@ -6,6 +6,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
+from foundation_lab.analytics.overview.figures import figures_of
 from foundation_lab.prose import statement_of
 from foundation_lab.recording.advisories import advisories_on
 from foundation_lab.recording.failures.cautions import cautions_on_failures
@@ -34,8 +35,11 @@ def answer(evidence: Evidence) -> Answer:
         found = simulations.answer(evidence)
     card = found.card
     if not card.figures and evidence.overview is not None:
+        # A defect or an error leads in place of the objectives, whose figures are then not shown.
+        shows_misses = not run.facts.defects and run.facts.error is None
+        figures = figures_of(evidence.overview._runs, omits_misses=shows_misses)
         own = evidence.overview._card
-        card = replace(card, figures=own.figures, cautions=[*card.cautions, *own.cautions])
+        card = replace(card, figures=figures, cautions=[*card.cautions, *own.cautions])
     # An analysis may repeat a caution on the data, but without its advice.
     cautions: dict[str, str] = {}
     for each in (*gaps_in(run.facts).values(), *cautions_on_failures(run), *card.cautions):

@@ -76,14 +76,15 @@ def answer(evidence: Evidence) -> Answer:
     run, faults = evidence.recording, evidence.faults
     defects, trouble, remarks = _defects(run), _trouble(evidence), _remarks(evidence)
     card = _with_faults(evidence) if faults.findings else _without_faults(evidence)
-    usual = [card.headline, *card.findings]
+    usual, on_bottleneck = [card.headline, *card.findings], ""
     if _is_about_a_model(evidence):
         bottleneck, has_backlog = waiting.finding(run, batch_queues(run))
         remarks = [*_unserved(run), *remarks]
         if has_backlog:
             trouble += bottleneck
         elif card.headline or defects or trouble:
-            remarks.insert(0, sentences(bottleneck))
+            on_bottleneck = sentences(bottleneck)
+            remarks.insert(0, on_bottleneck)
         else:
             usual = bottleneck
     elif remarks and not (faults.findings or defects or trouble):
@@ -107,7 +108,7 @@ def answer(evidence: Evidence) -> Answer:
         cautions=[caution for caution in cautions if caution not in defects],
         figures=card.figures if lines[0] == card.headline else (),
     )
-    return Answer(card, bool(defects or faults.harms or trouble))
+    return Answer(card, bool(defects or faults.harms or trouble), on_bottleneck)
 
 
 def reasons(evidence: Evidence) -> list[Line]:

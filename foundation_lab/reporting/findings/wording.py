@@ -20,10 +20,12 @@ class Answer(NamedTuple):
     """The opening of a report, and whether it reports trouble.
 
     The `details` of its card are further trouble, and its `findings` are only worth knowing.
+    One of these is on the `bottleneck`, if a SimPy model has one that does not open the report.
     """
 
     card: Card
     is_trouble: bool
+    bottleneck: str = ""
 
 
 def listed(texts: list[str], separator: str = "; ") -> str:

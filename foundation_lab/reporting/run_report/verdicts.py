@@ -45,13 +45,15 @@ def opening(request: Request) -> Iterator[Section]:
 
 def findings(request: Request) -> Iterator[Section]:
     """Yield the evidence for the verdict and the model. A screen has only what takes no time."""
-    card = request.answer.card
-    also = [Paragraph([each]) for each in card.findings]
+    card, bottleneck = request.answer.card, request.answer.bottleneck
     advice = [Paragraph([each], Role.ADVISORY) for each in card.advisories]
     if request.medium in Medium.SCREENS:
-        yield Section("", [*also, *advice], anchor="evidence")
+        every = [Paragraph([each]) for each in card.findings]
+        yield Section("", [*every, *advice], anchor="evidence")
         return
+    also = [Paragraph([each]) for each in card.findings if each != bottleneck]
     blocks = [
+        *_listed([("Bottleneck", bottleneck)] if bottleneck else []),
         *_listed(line for line in request.reasons if not is_minor(line[0], request.run)),
         *analyses.in_brief(request),
         Section("Also", [*also, *advice]),

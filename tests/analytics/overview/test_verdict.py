@@ -7,8 +7,10 @@ import pytest
 
 import foundation_lab as fl
 from foundation_lab import formats, lab
+from foundation_lab.reporting.findings.evidence import Evidence
+from foundation_lab.reporting.findings.opening import answer
 from tests.analytics import kinds
-from tests.analytics.overview.models import depot_run, kiosk_run, of_durations
+from tests.analytics.overview.models import depot_run, kiosk_run, of_durations, tenants
 
 
 def figures_of(overview):
@@ -102,3 +104,107 @@ def test_text_has_the_tables_that_a_notebook_folds():
     assert "4 ServiceDown" in str(found)
     assert "4 ServiceDown" not in re.sub(r"(?s)<details.*</details>", "", found._repr_html_())
     assert len(found._card.table.layout().numeric) == 7
+
+
+def test_median_counts_only_the_work_that_it_rests_on():
+    assert figures_of(lab.overview(kiosk_run()))["`web` p50"].reference == "over 16 successes"
+
+
+def two_shops(seed=1, *, shares=False):
+    """`web` overloads `db`, so that it is slowest at the end. `find` is slowed at `search`."""
+    sim = fl.Simulation(seed)
+    db = fl.Backend(sim, "db", service_time=0.7)
+    search = fl.Backend(sim, "search", service_time=0.01)
+
+    def find():
+        yield from search.request()
+        if shares:
+            yield from db.request()
+
+    fl.Workload(sim, "web", fl.timestamps([n / 2 for n in range(26)]), db.request)
+    fl.Workload(sim, "find", fl.timestamps([0.1, 6.1]), find)
+    fl.inject(sim, search, fl.SlowDown(factor=2), when=fl.Once(at=5))
+    return sim
+
+
+@pytest.mark.parametrize("shares", [False, True])
+def test_fault_is_named_only_if_it_can_reach_the_stream(shares):
+    headline = lab.overview(lab.run(two_shops, until=20, overrides={"shares": shares})).headline
+    assert headline.startswith("`web` p99")
+    assert ("`search`" in headline) == shares
+
+
+def test_fault_is_not_named_for_a_slight_rise():
+    slight = fl.SlowDown(service="db", factor=1.1, start=5, duration=5)
+    assert "slowdown" not in lab.overview(lab.run(tenants, until=12, inject=[slight])).headline
+
+
+def chain(seed=1):
+    """Nine services pause in turn, so their faults share a lane. That of `s3` is the longest."""
+    sim = fl.Simulation(seed)
+    services = [fl.Backend(sim, f"s{n}", service_time=0.01) for n in range(9)]
+
+    def visit():
+        for service in services:
+            yield from service.request()
+
+    fl.Workload(sim, "web", fl.timestamps([0.1, *(2 * n + 2.1 for n in range(9))]), visit)
+    for n, service in enumerate(services):
+        when = fl.Window(start=2 * n + 2, duration=1 if n == 3 else 0.5)
+        fl.inject(sim, service, fl.Pause(), when=when)
+    return sim
+
+
+def test_fault_is_named_without_the_others_of_its_lane():
+    assert re.findall(r"`(s\d)`", lab.overview(lab.run(chain, until=20)).headline) == ["s3"]
+
+
+def test_fault_that_the_slowest_work_ran_into_is_named():
+    sim = fl.Simulation(1)
+    db = fl.Backend(sim, "db", service_time=0.1, concurrency=9)
+    fl.Workload(sim, "web", fl.timestamps([*(n / 40 for n in range(200)), 9.95]), db.request)
+    fl.inject(sim, db, fl.Pause(), when=fl.Window(start=10, duration=4))
+    assert "`db` pause" in lab.overview(lab.run(sim, until=20)).headline
+
+
+def test_verdict_on_a_period_tells_it_from_the_whole_run():
+    found = lab.overview(kiosk_run(at_most={"web.error_rate": "1%"}), start=15, end=20)
+    assert "whole run" in found.headline
+    assert "15–20 s" in found._card.details[0]
+
+
+def test_verdict_leads_with_the_selected_stream():
+    sim = tenants()
+    sim.add_objectives(at_most={"t00.p99": "1ms", "t01.p99": "1ms", "t02.p99": "1s"})
+    run = lab.run(sim, until=5)
+    for name in ("t01", "t02"):
+        found = lab.overview(run, stream=name)
+        assert set(re.findall(r"`(t\d+)`", found.headline)) == {name}
+        assert "`t00`" in " ".join(found._card.details)
+
+
+@pytest.mark.parametrize(
+    ("start", "end", "count"), [(12, 20, "1 fault"), (14, 20, "no faults"), (0, 10, "no faults")]
+)
+def test_part_of_a_run_has_the_faults_that_are_active_in_it(start, end, count):
+    found = lab.overview(kiosk_run().between(start, end))
+    assert count in found._card.context.facts
+    assert ("`till` outage" in str(found)) == (count == "1 fault")
+
+
+def test_stream_of_the_headline_has_a_colour_among_many():
+    sim = tenants(count=7)
+    spikes = iter([0.5])
+    fl.Workload(sim, "spiky", fl.constant_rate(30), lambda: sim.timeout(next(spikes, 0.001)))
+    found = lab.overview(lab.run(sim, until=10))
+    assert found.headline.startswith("`spiky`")
+    assert "spiky" in found._card.context.names.colours
+
+
+def test_report_shows_a_missed_percentile_in_one_figure():
+    run = lab.run(tenants(count=1), until=5)
+    sim = tenants(count=1)
+    sim.add_objectives(at_most={"t00.p99": "1ms"})
+    for each, count in ((run, 1), (lab.run(sim, until=5), 0)):
+        labels = [figure.label for figure in answer(Evidence(each)).card.figures]
+        assert (labels.count("`t00` p50"), labels.count("`t00` p99")) == (1, count)

@@ -6,7 +6,7 @@ import foundation_lab as fl
 from foundation_lab import lab
 from tests.analytics.fault_effects.by_hand import UNTIL, fault
 from tests.analytics.fault_effects.fault_tables import steady
-from tests.experiments.impact.cards import DURING, card_of
+from tests.experiments.impact.cards import DURING, USUAL, card_of
 
 
 def figures_of(*arguments, **options):
@@ -26,6 +26,20 @@ def test_failures_add_up_over_streams_and_faults():
     assert figures_of(run, faults, steady(clients=2))["extra failures"] == ("70", "bad")
 
 
+@pytest.mark.parametrize("usual", [USUAL, None], ids=["rerun", "no rerun"])
+def test_figures_of_a_recurring_fault_say_what_they_cover(usual):
+    run = steady(failed=[*DURING, *range(200, 220)])
+    card = card_of(run, [fault(50, 100), fault(200, 220, target="disk"), fault(250, 255)], usual)
+    total, effect, *_ = card.figures
+    assert (total.value, "2 fault periods" in total.reference) == ("70", True)
+    assert "50–100 s" in card.headline
+    assert "50–100 s" in effect.label
+
+
+def test_total_of_one_fault_and_stream_needs_no_scope():
+    assert "total" not in card_of(steady(failed=DURING)).figures[0].reference
+
+
 def test_failures_do_not_hide_a_delay():
     faults = [fault(50, 100), fault(200, 220, target="disk")]
     figures = figures_of(steady(range(200, 220), failed=DURING), faults)
@@ -42,7 +56,7 @@ def test_without_a_rerun_no_failure_is_called_extra():
     ("run", "expected"),
     [
         (steady(failed=range(50, 110)), ("recovered", "10 s", None)),
-        (steady(range(50, UNTIL)), ("recovery", "None", "bad")),
+        (steady(range(50, UNTIL)), ("recovered", "No", "bad")),
         (steady(hung=DURING), ("partly recovered", "0 s", "bad")),
     ],
 )
