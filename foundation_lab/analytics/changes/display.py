@@ -64,7 +64,8 @@ def answer(result: Changes, *charts: Block, cautions: Sequence[str] = ()) -> lis
     card, headline, objectives = result._card, result.headline, result._objectives
     verdicts = Card(headline) if objectives is None else objectives.card(headline)
     of_verdicts = figures.of_verdicts(result._rules, objectives.flips if objectives else ())
-    details = [] if card.headline == headline else [_on_metrics(result)]
+    is_stated = card.headline == headline or _is_stated_by_verdict(result)
+    details = [] if is_stated else [_on_metrics(result)]
     labels = {each.label for each in of_verdicts}
     card = replace(
         card,
@@ -78,6 +79,23 @@ def answer(result: Changes, *charts: Block, cautions: Sequence[str] = ()) -> lis
     if objectives is not None:
         blocks.insert(blocks.index(card.table), replace(verdicts.table, title="Objectives"))
     return [*blocks, method]
+
+
+def _is_stated_by_verdict(result: Changes) -> bool:
+    """Return whether the headline on an objective has the only change that the metrics' one has."""
+    found, flips = result._displayed, result._objectives.flips if result._objectives else ()
+    if result._rules or not flips or found is None or found.leading_skip:
+        return False
+    if len(found.leading) != 1 or any(row.presence for row in found.rows):
+        return False
+    (move,), flip = found.leading, flips[0]
+    if move.row.setting != flip.step.setting:
+        return False
+    if flip.after.verdict != "missed" and wording.harm_in(found, flip.step.setting):
+        return bool(move.is_harm)  # good news is followed by the harm
+    target = flip.after.target
+    is_same = target.metric == f"{move.row.name}.{move.metric}" and not target.scope
+    return is_same and move.row.period is None and flip.after.verdict != "no verdict"
 
 
 def _on_metrics(result: Changes) -> str:

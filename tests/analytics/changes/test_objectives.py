@@ -3,6 +3,7 @@
 import pytest
 from polars.testing import assert_frame_equal
 
+import foundation_lab as fl
 from foundation_lab import lab
 from tests.analytics.changes.models import bakery_run, bakery_sweep
 
@@ -156,3 +157,16 @@ def test_two_sweeps_are_named_by_the_values_that_differ(vary):
     assert "`till=0.2`" in changes._card.headline
     assert "till=0.05" in str(changes)
     assert set(changes.objective_table()["run"]) == {"before", "after"}
+
+
+@pytest.mark.parametrize(("metric", "clauses"), [("error_rate", 0), ("throughput", 1)])
+def test_the_line_below_a_changed_verdict_does_not_repeat_it(metric, clauses):
+    def run(error_rate):
+        sim = fl.Simulation(1)
+        db = fl.Backend(sim, "db", service_time=0.001, error_rate=error_rate)
+        fl.Workload(sim, "web", fl.constant_rate(50), db.request)
+        limits = {"error_rate": ("at_most", 0.01), "throughput": ("at_least", 45)}
+        side, limit = limits[metric]
+        return lab.run(sim, until=5).with_objectives(**{side: {f"web.{metric}": limit}})
+
+    assert str(lab.compare(run(0), run(0.5))).count("error rate rose") == clauses
