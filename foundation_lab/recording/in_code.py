@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import deque
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast
-from weakref import WeakSet
+from weakref import WeakSet, finalize
 
 from foundation_lab.errors import UnknownName, users_frame
 from foundation_lab.recording.events import Events
@@ -48,6 +48,21 @@ def code_by_digest(recording: Events) -> Code:
     )
 
 
+def keep_for(owner: object, digest: str) -> bool:
+    """Keep a recording for its code as long as `owner` lives, unless it is gone already.
+
+    Only its events are kept, without the tables derived from them, and no pickle has them.
+    """
+    if (found := _find(digest)) is None:
+        return False
+    if found._in_memory is not None:
+        found = type(found)(found._parts, found.facts)
+        found._digest = digest
+    _mentioned.add(found)
+    finalize(owner, id, found)
+    return True
+
+
 def run_with_digest(digest: str) -> Recording:
     """Return the recording whose `digest` starts with a text, whatever its variable is called.
 
@@ -65,13 +80,19 @@ def run_with_digest(digest: str) -> Recording:
         >>> views.run_with_digest(run.digest[:12]).digest == run.digest
         True
     """
-    for value in (*_mentioned, *_user_variables().values()):
-        if isinstance(value, Events) and digest and value.digest.startswith(digest):
-            return cast("Recording", value)  # no other subclass exists
+    if (found := _find(digest)) is not None:
+        return cast("Recording", found)  # no other subclass exists
     raise UnknownName(
         f"No recording with the digest {digest!r} is in memory. Load it or run it again, and "
         "assign it to a variable: run = lab.load(path)."
     )
+
+
+def _find(digest: str) -> Events | None:
+    for value in (*_mentioned, *_user_variables().values()):
+        if isinstance(value, Events) and digest and value.digest.startswith(digest):
+            return value
+    return None
 
 
 def _user_variables() -> dict[str, Any]:

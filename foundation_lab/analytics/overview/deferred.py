@@ -3,11 +3,13 @@
 Measuring it would add a third to `lab.compare`, and most comparisons never become a report. So a
 comparison shares the events of its runs, but not the much larger tables that analyses have derived
 from them. That costs no memory while the user has the runs. If one has been dropped, the next
-comparison or `free_finished_runs` measures the overview, which frees the events.
+comparison or `free_finished_runs` measures the overview, which frees the events. Only
+a comparison that a notebook has shown keeps them, for the code that it offered there.
 """
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final
 from weakref import WeakSet, ref
 
@@ -44,6 +46,12 @@ class DeferredOverview:
             )
             self._runs = {}
         return self._overview
+
+    def for_notebook(self) -> Overview | None:
+        """Return the overview with code only for the runs that are left, and keep their events."""
+        _waiting = self._runs  # measuring lets go of them
+        overview = self.measured()
+        return overview and replace(overview, _runs=overview._runs.shown_by(self))
 
     def __getstate__(self) -> dict[str, Any]:
         return {"_overview": self.measured(), "_runs": {}}

@@ -42,11 +42,14 @@ def observe_run(
 ) -> Observed:
     """Examine a run whose windows begin at `origin`. That of a sweep is one of so many `runs`."""
     (number, edges), limits = _edges(source.scope, origin, windows), Limits(source)
-    code = None
+    code, digest = None, ""
     if isinstance(source.data, Events) and runs is None:
         code = code_by_digest(source.data) if purpose is Purpose.REPORT else code_for(source.data)
+        digest = source.data.digest
     tracks = list(stream_tracks(source, edges, limits, code))
-    run = Run(None, source.scope, number, edges, tracks, limits.verdicts, [], {}, [], [])
+    run = Run(
+        None, source.scope, number, edges, tracks, limits.verdicts, [], {}, [], [], digest=digest
+    )
     if isinstance(recording := source.data, Events):
         verdicts = verdict_table(recording)
         cautions = [*verdicts.card.cautions] if verdicts else []

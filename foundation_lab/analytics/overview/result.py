@@ -101,7 +101,8 @@ class Overview(Result):
         return graphic_of(self._chart(title="The charts of the overview"), has_title=False)
 
     def _chart(self, *, title: str | None = None) -> Chart:
-        chart = chart_of(self._runs, self._title if title is None else str(title))
+        runs = self._runs if self._runs.for_report else self._runs.shown_by(self)
+        chart = chart_of(runs, self._title if title is None else str(title))
         return replace(chart, finding=self.headline)
 
 

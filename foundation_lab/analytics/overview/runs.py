@@ -6,6 +6,7 @@ from dataclasses import replace
 from enum import Enum, auto
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+from foundation_lab.recording.in_code import keep_for
 from foundation_lab.units.clock import Clock
 
 if TYPE_CHECKING:
@@ -56,6 +57,7 @@ class Run(NamedTuple):
         lanes: Its faults, other than those that differ between its seeds.
         cautions: Caveats on its objectives and its faults.
         faults: The occurrences that its verdict may name.
+        digest: That of the recording for which its streams offer code, if they do.
     """
 
     label: Any
@@ -69,6 +71,15 @@ class Run(NamedTuple):
     lanes: Sequence[Lane]
     cautions: Sequence[str]
     faults: Sequence[Fault] = ()
+    digest: str = ""
+
+    def without_code(self) -> Run:
+        """Return it without the slowest work of each window."""
+        tracks = [
+            track._replace(details=track.details and track.details._replace(slowest={}))
+            for track in self.tracks
+        ]
+        return self._replace(tracks=tracks, digest="")
 
 
 class Runs(NamedTuple):
@@ -107,6 +118,14 @@ class Runs(NamedTuple):
         if len({run.scope.write.clock.start for run in self.every}) > 1:
             return replace(write, clock=Clock(None, self.period[1]))
         return write
+
+    def shown_by(self, owner: object) -> Runs:
+        """Return them with only the code that runs, which then does as long as `owner` lives."""
+        every = [
+            run if not run.digest or keep_for(owner, run.digest) else run.without_code()
+            for run in self.every
+        ]
+        return self._replace(every=every)
 
     def by_name(self, kind: str) -> dict[str, list[tuple[Run, Track]]]:
         """Return the tracks of one kind in their own order, each with its runs."""

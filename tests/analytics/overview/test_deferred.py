@@ -5,15 +5,19 @@ import gc
 import pickle
 import shutil
 import weakref
+from collections import deque
 
 import msgspec
 import pytest
 
 from foundation_lab import lab
 from foundation_lab.analytics.overview import deferred
+from foundation_lab.charts.page import tooltips
+from foundation_lab.recording import in_code
 from foundation_lab.simulation.ending import finished_runs
 from tests.documents.reading import tables_of_html
 from tests.reporting.pages import render
+from tests.reporting.views.reading import pasted
 
 
 def two_runs():
@@ -75,3 +79,36 @@ def test_saved_runs_may_be_deleted_before_the_report(expected, tmp_path):
     change = lab.compare(saved)
     shutil.rmtree(tmp_path / "runs")
     assert render(change) == expected
+
+
+def offered_in_notebook(result, monkeypatch):
+    """Show a result, and return the code that it offers."""
+    offered, packed = [], tooltips.packed_code
+    with monkeypatch.context() as patch:
+        patch.setattr(
+            tooltips, "packed_code", lambda *given: offered.append(given[0].code) or packed(*given)
+        )
+        result._repr_html_()
+    return {line.partition(".plot(")[0]: line for line in offered}.values()
+
+
+def unique_run(until):
+    return lab.run("first_run", seed=4711, until=until)
+
+
+@pytest.mark.parametrize(("make", "until"), [(lab.compare, 1.0), (lab.overview, 1.5)])
+def test_offered_code_runs_as_long_as_its_result_lives(make, until, monkeypatch):
+    monkeypatch.setattr(in_code, "_unnamed", deque(maxlen=2))
+    result = make({"before": unique_run(until), "after": unique_run(until + 0.25)})
+    gc.collect()
+    lines = offered_in_notebook(result, monkeypatch)
+    in_code._unnamed.clear()
+    lab.compare(two_runs())
+    gc.collect()
+    assert len(lines) == 2
+    assert all(pasted(line).data for line in lines)
+
+    copied = pickle.dumps(result)
+    del result
+    gc.collect()
+    assert not offered_in_notebook(pickle.loads(copied), monkeypatch)
