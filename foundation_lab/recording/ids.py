@@ -12,6 +12,7 @@ from foundation_lab.recording.excerpt import whole_run
 from foundation_lab.recording.sessions.table import sessions_of
 from foundation_lab.recording.work.declared.span_table import span_table
 from foundation_lab.telemetry.events.coordination import MessageSent
+from foundation_lab.telemetry.events.queue import Published
 from foundation_lab.units.formatting import first_few
 
 if TYPE_CHECKING:
@@ -61,5 +62,6 @@ def _ids_in(source: Events | pl.DataFrame) -> Iterator[pl.Series]:
         yield batch["correlation_id"]
     yield sessions_of(run).all["session_id"]
     yield span_table(run)["span_id"]
-    if MessageSent.event_name in run.counts:
-        yield run.frame(MessageSent, ["message_id"])["message_id"]
+    for event in (MessageSent, Published):
+        if event.event_name in run.counts:
+            yield run.frame(event, ["message_id"])["message_id"]

@@ -12,7 +12,7 @@ from foundation_lab.analytics.named_series.grid import Grid
 from foundation_lab.analytics.overview.kinds import STREAM
 from foundation_lab.analytics.overview.limits import Limit, Limits
 from foundation_lab.charts.drawing.marks import Request
-from foundation_lab.charts.request_ids import KIND, requests_of
+from foundation_lab.charts.request_ids import requests_of, timings_with_ids
 from foundation_lab.measures.items import ROUNDING, State
 from foundation_lab.recording.events import Events
 from foundation_lab.recording.texts.redaction import shown_error, shown_errors
@@ -156,8 +156,8 @@ def _finished_rows(subjects: Sequence[Subject]) -> Iterator[pl.DataFrame]:
             own = place, stream.group, starts[0] - ROUNDING, starts[-1] + ROUNDING
             periods[stream.work].append(own)
     for work, streams in periods.items():
-        rows = work.timings_with("error", "correlation_id").with_columns(
-            pl.col("group").cast(pl.String), pl.lit(work.kind.name).alias(KIND), start=_START
+        rows = timings_with_ids(work, "error").with_columns(
+            pl.col("group").cast(pl.String), start=_START
         )
         wanted = pl.DataFrame(streams, [_PLACE, "group", "first", "last"], orient="row")
         rows = rows.join(wanted, "group", maintain_order="left")

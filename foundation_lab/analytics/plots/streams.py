@@ -20,7 +20,7 @@ from foundation_lab.analytics.streams.streams import Stream, streams_of
 from foundation_lab.analytics.subjects import note_on_overdue
 from foundation_lab.charts.drawing.labels import numbered
 from foundation_lab.charts.drawing.texts import shortened, stream_words
-from foundation_lab.charts.request_ids import KIND
+from foundation_lab.charts.request_ids import KIND, timings_with_ids
 from foundation_lab.errors import UnknownName
 from foundation_lab.prose import code
 from foundation_lab.recording.dataframes import backdrop_of
@@ -126,12 +126,12 @@ def _durations(run: Events, streams: Sequence[Stream]) -> tuple[pl.DataFrame, Ab
 
 def _with_ids(stream: Stream) -> pl.DataFrame:
     """Return the rows of a stream's finished work, with their correlation ids."""
-    rows = stream.work.timings_with("correlation_id")
+    rows = timings_with_ids(stream.work)
     rows = rows if stream.is_pooled else rows.filter(group=stream.group)
     return rows.sort("time", maintain_order=True).select(
         pl.col("time", "duration").cast(pl.Float64),
         pl.col("outcome", "correlation_id").cast(pl.String),
-        pl.lit(stream.kind.name).alias(KIND),
+        KIND,
     )
 
 

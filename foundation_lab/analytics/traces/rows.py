@@ -103,6 +103,11 @@ def rows_of(trace: Trace, horizon: float) -> list[Row]:
     return rows
 
 
+def is_of_session(rows: Sequence[Row]) -> bool:
+    """Return whether the rows of a trace are one session and its messages."""
+    return rows[0].leg.role == "session" and all(row.depth for row in rows[1:])
+
+
 def _forest(legs: Sequence[Leg], horizon: float) -> list[Row]:
     """Return the legs without a known parent, with the others as their descendants."""
     rows = [Row(leg, leg.start, horizon if leg.end == float("inf") else leg.end) for leg in legs]
@@ -245,6 +250,11 @@ def _fold_messages(session: Row) -> None:
 
 def _follow_critical_path(top: Row, rows: Sequence[Row], *, is_journey: bool) -> None:
     """Mark what held the trace up. In a journey, a row counts until all that it started ends."""
+    if is_of_session(rows):  # only its protocol knows which messages it needed
+        rows[0].critical = [(rows[0].start, rows[0].end)]
+        for row in rows:
+            row.is_awaited = True
+        return
     every = [top, *rows]
     ends: dict[Row, float] = {}
     nodes: dict[Row, dict[str, Any]] = {}

@@ -14,10 +14,12 @@ from foundation_lab.analytics.arguments import require_columns
 from foundation_lab.analytics.calls.messages import messages, select_messages
 from foundation_lab.analytics.calls.session_example import example_session, role_of
 from foundation_lab.analytics.frames import require_recording, seconds_in
+from foundation_lab.analytics.traces.wording import words_for_run
 from foundation_lab.charts.drawing.canvas import empty_chart
 from foundation_lab.charts.drawing.chart import Chart
 from foundation_lab.charts.drawing.texts import shortened
 from foundation_lab.charts.shapes.sequence import Row, Sequence, places_of, rounded
+from foundation_lab.prose import plain
 from foundation_lab.recording.events import Events
 from foundation_lab.recording.ids import full_id
 from foundation_lab.recording.sessions.labels import ending_text, noun_for
@@ -53,7 +55,9 @@ NO_MESSAGES: Final = empty_chart(_TITLE, "No message was sent.")
 def chart_of_request(recording: Events, request: str) -> Chart:
     """Return the diagram of a session, or of the messages of a request, for `lab.plot`."""
     diagram = diagram_of(recording, fold=True, agent=None, request=request, start=None, end=None)
-    return NO_MESSAGES if diagram is None else diagram.chart()
+    if diagram is None:
+        return NO_MESSAGES
+    return diagram._replace(note=f"{plain(words_for_run(recording))} · {diagram.note}").chart()
 
 
 def diagram_of(source: Events | pl.DataFrame, *, fold: bool, **filters: Any) -> Sequence | None:

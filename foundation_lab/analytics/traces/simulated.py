@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
 from typing import TYPE_CHECKING, Any, Final
 
 import numpy as np
@@ -26,14 +27,22 @@ from foundation_lab.measures.items import ROUNDING
 from foundation_lab.recording.call_roles import kinds_with_role, leaf_kinds
 from foundation_lab.recording.entities import steps as entity_steps
 from foundation_lab.recording.excerpt import whole_run
-from foundation_lab.recording.sessions.table import sessions_of
+from foundation_lab.recording.sessions.table import TOO_LATE, sessions_of
 from foundation_lab.recording.storage.lookups import events_with_ids
 from foundation_lab.recording.work.custom_services import undeclared_services
 from foundation_lab.recording.work.declared import span_steps
 from foundation_lab.recording.work.journeys import parts
 from foundation_lab.recording.work.journeys.origins import NO_EVENT, origins_of, sequences
-from foundation_lab.recording.work.kinds import JOURNEYS, PROCESSES, Work, has_entities
-from foundation_lab.telemetry.events import model, queue, retry
+from foundation_lab.recording.work.kinds import (
+    AGENT_MESSAGES,
+    JOURNEYS,
+    MESSAGES,
+    PROCESSES,
+    SESSIONS,
+    Work,
+    has_entities,
+)
+from foundation_lab.telemetry.events import coordination, model, queue, retry
 from foundation_lab.telemetry.resource_facts import has_unobserved
 
 if TYPE_CHECKING:
@@ -45,19 +54,23 @@ _UNANSWERED: Final = "a call that gave up may have been waiting for one that nev
 
 
 class Journeys:
-    """The journeys that contain some ids, each of a request or a session.
+    """The journeys that contain some ids, each of a request, a session or a message.
 
     They are traced together, because hundreds take hardly longer than one.
     """
 
     def __init__(self, recording: Events, ids: Collection[str]) -> None:
         self._run = run = whole_run(recording)
-        self._origins = _origins_of_ids(run, ids)
+        self._pieces = _pieces_with(run, ids)
+        self._origins = _origins_of_ids(run, ids, self._pieces)
         self._legs = _Legs(run, set(self._origins.values())).by_origin if self._origins else {}
         self._rows: dict[int, dict[str, Any]] | None = None
 
     def journey(self, request: str) -> Trace | None:
-        """Return all the work that an id belongs to."""
+        """Return the session or message with an id, or else all the work that it belongs to."""
+        legs = self._legs.get(self._origins.get(request, NO_EVENT), [])
+        if request in self._pieces and (trace := _piece(self._pieces[request], legs, request)):
+            return trace
         if self._rows is None:
             work = Work(JOURNEYS, self._run)
             rows = pl.concat([work.ended, work.unfinished])
@@ -108,13 +121,46 @@ def _journey(row: dict[str, Any], legs: list[Leg], request: str | None) -> Trace
     return Trace(leg_of("whole", None, row["client"], row), legs, request, noun)
 
 
-def _origins_of_ids(run: Events, ids: Collection[str]) -> dict[str, int]:
+def _pieces_with(run: Events, ids: Collection[str]) -> dict[str, dict[str, Any]]:
+    """Return the sessions and messages with some ids, each with the event that `opened` it."""
+    wanted = pl.Series(list(ids), dtype=pl.String).implode()
+    sessions = sessions_of(run).all.filter(pl.col("session_id").is_in(wanted)).drop_nulls("opened")
+    found = {row["session_id"]: row | {"kind": SESSIONS} for row in sessions.to_dicts()}
+    for kind, event in ((MESSAGES, queue.Published), (AGENT_MESSAGES, coordination.MessageSent)):
+        sent = run.frame(event, ["message_id", "sequence"]).rename({"sequence": "opened"})
+        if len(sent := sent.filter(pl.col("message_id").is_in(wanted))):
+            rows = sent.join(Work(kind, run).ended, "message_id", "left", maintain_order="left")
+            found |= {row["message_id"]: row | {"kind": kind} for row in rows.to_dicts()}
+    return found
+
+
+def _piece(row: dict[str, Any], legs: list[Leg], request: str) -> Trace | None:
+    """Return a session or message that has ended, with its part of the legs of its journey."""
+    if row["sequence"] is None:
+        return None
+    whole = next((leg for leg in legs if leg.key == row["sequence"]), None)
+    if row["kind"] == MESSAGES:  # the leg of its publication takes no time
+        whole = leg_of(row["opened"], None, row["service"], row, detail="message", is_idle=True)
+    if whole is None:
+        return None
+    children: dict[Hashable, list[Leg]] = defaultdict(list)
+    for leg in legs:
+        children[leg.parent].append(leg)
+    own = [whole._replace(parent=None)]
+    for leg in own:  # the list grows
+        own += [] if leg.key is None else children.pop(leg.key, [])
+    if row["kind"] == SESSIONS:
+        return Trace(whole, own, request, "session")
+    return Trace(whole, own, request, "message", is_journey=False)
+
+
+def _origins_of_ids(
+    run: Events, ids: Collection[str], pieces: dict[str, dict[str, Any]]
+) -> dict[str, int]:
     wanted = pl.Series(list(ids), dtype=pl.String)
     events = events_with_ids(run, wanted).unique("correlation_id", keep="first")
-    first = dict(events["correlation_id", "sequence"].rows())
-    if set(ids) - set(first):
-        sessions = sessions_of(run).all.filter(pl.col("session_id").is_in(wanted.implode()))
-        first = dict(sessions["session_id", "opened"].drop_nulls().rows()) | first
+    first = {name: row["opened"] for name, row in pieces.items()}
+    first |= dict(events["correlation_id", "sequence"].rows())
     origins = zip(first, origins_of(run).of_events[list(first.values())].tolist(), strict=True)
     return {request: origin for request, origin in origins if origin != NO_EVENT}
 
@@ -243,6 +289,8 @@ class _Legs:
 
     def _doubt(self, node: Node) -> str:
         """Return why the own time of a node may not all be work, as `lab.breakdown` would."""
+        if node.get("reason") == TOO_LATE:  # no handler ran
+            return ""
         reason = node.get("doubt")
         if node["stage"] in self._undeclared:
             reason = doubts.UNDECLARED_JOBS

@@ -49,7 +49,8 @@ def waterfall(
         journey: Whether to draw all the work that the request caused, up to its last consumer.
             Unfinished work lasts until the end of the run.
             `request` then defaults to the slowest journey, and may also be a `span_id` or a row
-            number of ``recording.work("journeys")``. In a SimPy model, it is a row of
+            number of ``recording.work("journeys")``. A simulation's `message_id` or `session_id`
+            shows only that work. In a SimPy model, it is a row of
             ``recording.work("processes")``, which shows its critical path. In applications and
             imported traces, waits are inferred from the gaps between spans.
 
@@ -78,7 +79,9 @@ def waterfall(
     elif not any(leg.end > leg.start or leg.has_failed for leg in trace.legs):
         message = "The request took no time, or its duration is unknown."
         return empty_chart("Calls of a request", message)
-    return chart_of(Narrator(recording).waterfall(trace, _MOST_ROWS, is_slowest=request is None))
+    # Of requests that only hand their work over, none is the slowest.
+    is_slowest = request is None and (journey or not trace.is_journey)
+    return chart_of(Narrator(recording).waterfall(trace, _MOST_ROWS, is_slowest=is_slowest))
 
 
 def traces_of(

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Final
 
 from foundation_lab.analytics.run_names import names_in
 from foundation_lab.analytics.traces.legs import IN_FLIGHT, REQUEST, WAITING
-from foundation_lab.analytics.traces.rows import rows_of
+from foundation_lab.analytics.traces.rows import is_of_session, rows_of
 from foundation_lab.charts.drawing.incidents import with_downtime
 from foundation_lab.charts.drawing.texts import LONGEST_LONE_NAME, shortened, without_middle
 from foundation_lab.charts.shapes.waterfall import MODEL_TIME, Phase, Span, Waterfall
@@ -41,6 +41,8 @@ _RANDOM_ID: Final = re.compile(r"(?!0000)([0-9a-f]{8})[0-9a-f-]{8,}")
 """Matches an id whose start is enough to tell it from the others."""
 
 _BEFORE_RETRIES: Final = {"backoff", "retry delay"}
+
+_BEGIN_JOURNEYS: Final = {REQUEST, "message", "session"}
 
 _MOST_DOUBTS: Final = 2
 
@@ -83,17 +85,18 @@ class Narrator:
         )
 
     def _context(self, trace: Trace, begin: float, end: float) -> str:
-        facts = self._recording.facts
-        parts = [code(name_of(facts)), f"seed {facts.seed}" * facts.is_simulated]
+        parts = [words_for_run(self._recording)]
         if trace.id is not None:
             found = _RANDOM_ID.fullmatch(trace.id)
             parts.append(f"{trace.noun} {found[1] if found else _short(trace.id)}")
         parts.append(f"started at {self._moment(begin)}")
         faults = [each for each in self._faults if each[2] <= end and begin < each[3]]
-        if active := [each[:2] for each in faults if each[2] <= begin]:
-            parts[-1] += f", during {self._faults_text(*active)}"
-        if later := [each[:2] for each in faults if each[:2] not in active]:
-            parts.append(f"ran into {self._faults_text(*later)}")
+        # A fault may reach work through a network or a host, so the others are named too.
+        met = [each[:2] for each in faults if each[2] > begin and _touches(trace, *each[1:])]
+        if others := [each[:2] for each in faults if each[:2] not in met]:
+            parts.append(f"during {self._faults_text(*others)}")
+        if met:
+            parts.append(f"ran into {self._faults_text(*met)}")
         return " · ".join(filter(None, parts))
 
     def _moment(self, time: float) -> str:
@@ -108,7 +111,10 @@ class Narrator:
         if whole.state == IN_FLIGHT:
             so_far = self._text(self._horizon - whole.start) + self._unit
             return f"This {subject} was still in flight after {so_far}{self._waiting(rows, whole)}."
-        subject = f"{'The slowest' if is_slowest else 'This'} {subject}"
+        if is_slowest and trace.is_journey and trace.noun in _BEGIN_JOURNEYS:
+            subject = f"The {subject} with the slowest journey"
+        else:
+            subject = f"{'The slowest' if is_slowest else 'This'} {subject}"
         if not whole.is_timed:
             return f"{subject} failed: {_cause(trace, rows)}."
         took, own = (self._text(leg.end - leg.start) + self._unit for leg in (whole, first))
@@ -116,6 +122,8 @@ class Narrator:
         is_answered = is_reply and own != took
         if is_answered:
             subject += f" answered {'at once' if first.end == first.start else f'in {own}'}, but"
+        if whole.error == TOO_LATE:
+            return f"{subject} took {took}, and its session ended before it was handled."
         if whole.has_failed:
             return f"{subject} failed after {took}: {_cause(trace, rows)}."
         is_longer = trace.is_journey and own != took
@@ -137,6 +145,8 @@ class Narrator:
         if main and waits[main] > (min(whole.end, self._horizon) - whole.start) / 2:
             return f", {self._text(waits[main])} of it waiting {main}"
         is_bound = any(row.seconds(Phase.EITHER, row.critical) for row in rows)
+        if is_of_session(rows):  # it may also have been held up by the waits of its messages
+            is_bound |= any(part[0] is not Phase.WORKING for row in rows[1:] for part in row.parts)
         return f", {'at least ' * is_bound}{self._text(total)} of it waiting"
 
     def _span(self, row: Row, axis: Period, unit: float, columns: Sequence[Phase]) -> Span:
@@ -145,8 +155,9 @@ class Narrator:
         figures = ["≥ " * math.isinf(leg.end) + total]
         figures += [self._text(each) if each else "" for each in map(row.seconds, columns)]
         parts = [(Phase.BELOW, *each) for each in row.in_calls] + row.parts
-        # A call that lost a race is no harm.
-        is_harm = leg.has_failed and (leg.state != "cancelled" or not row.depth)
+        # Work that lost a race is no harm.
+        has_lost_race = leg.error == TOO_LATE or (leg.state == "cancelled" and row.depth > 0)
+        is_harm = leg.has_failed and not has_lost_race
         return Span(
             name=" → ".join(map(self._label, filter(None, (leg.sender, leg.name)))),
             detail=" · ".join(filter(None, _details(row, is_harm=is_harm))),
@@ -180,6 +191,17 @@ class Narrator:
             yield "some of its work went on after it ended"
 
 
+def words_for_run(recording: Events) -> str:
+    """Return the name of a run, with the seed of a simulation."""
+    facts = recording.facts
+    return code(name_of(facts)) + f" · seed {facts.seed}" * facts.is_simulated
+
+
+def _touches(trace: Trace, target: str, start: float, end: float) -> bool:
+    """Return whether some of a trace was at the target of a fault while that lasted."""
+    return any(leg.name == target and start <= leg.end and leg.start < end for leg in trace.legs)
+
+
 def _details(row: Row, *, is_harm: bool) -> Iterator[str]:
     leg = row.leg
     if leg.detail or leg.state == WAITING:
@@ -191,7 +213,9 @@ def _details(row: Row, *, is_harm: bool) -> Iterator[str]:
     wrappers = [each.name for each in row.via if not each.attempt and each.name != leg.name]
     if wrappers:
         yield f"via {', '.join(map(_short, dict.fromkeys(wrappers)))}"
-    if leg.state == IN_FLIGHT or (leg.has_failed and not is_harm):
+    if leg.error == TOO_LATE:
+        yield "too late"
+    elif leg.state == IN_FLIGHT or (leg.has_failed and not is_harm):
         yield leg.state
 
 
