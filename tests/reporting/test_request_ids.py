@@ -108,12 +108,12 @@ def test_every_kind_of_id_opens_a_trace(make):
             assert lab.plot(run, **arguments).data
 
 
-def test_a_message_leads_to_the_journey_that_contains_it():
+def test_a_message_leads_to_its_own_waterfall():
     run = depot_run()
     slowest = run.work("parcels").sort("duration").row(-1, named=True)
     found = [each for trace in run.plot().data for each in points(trace)]
     own = [each for each, x, _ in found if x == pytest.approx(slowest["time"], abs=1e-6)]
-    assert {"request": slowest["correlation_id"], "journey": True} in own
+    assert {"request": slowest["message_id"], "journey": True} in own
 
 
 def test_failures_of_the_streams_that_have_no_panel_are_counted():

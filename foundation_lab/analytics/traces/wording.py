@@ -112,9 +112,8 @@ class Narrator:
             so_far = self._text(self._horizon - whole.start) + self._unit
             return f"This {subject} was still in flight after {so_far}{self._waiting(rows, whole)}."
         if is_slowest and trace.is_journey and trace.noun in _BEGIN_JOURNEYS:
-            subject = f"The {subject} with the slowest journey"
-        else:
-            subject = f"{'The slowest' if is_slowest else 'This'} {subject}"
+            subject = of_stream(shortened(whole.name), "journey")
+        subject = f"{'The slowest' if is_slowest else 'This'} {subject}"
         if not whole.is_timed:
             return f"{subject} failed: {_cause(trace, rows)}."
         took, own = (self._text(leg.end - leg.start) + self._unit for leg in (whole, first))

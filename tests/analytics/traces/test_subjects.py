@@ -86,8 +86,8 @@ def test_message_shows_its_own_wait_and_calls_only(fan_out):
 
 
 def test_slowest_journey_is_not_called_the_slowest_request(fan_out):
-    assert "slowest journey" in drawn(fan_out, journey=True).verdict
-    assert "slowest journey" not in drawn(fan_out).verdict
+    assert "journey" in drawn(fan_out, journey=True).verdict
+    assert "journey" not in drawn(fan_out).verdict
 
 
 def test_session_has_no_critical_path_and_agrees_with_its_row(votes):
