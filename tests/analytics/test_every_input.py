@@ -152,7 +152,7 @@ def assert_is_shown_or_refused(kind, name, by):
         assert np.isfinite(result).all()
         return
     shown = words(result._repr_html_())
-    assert re.match(r"\w\S* \w", shown.replace(",", "")), "it begins with a sentence"
+    assert re.match(r"\w\S* [\w·]", shown.replace(",", "")), "it begins with a context or sentence"
     if kind == "simpy_model":
         assert not re.search(r"\d ([µm]?s|min|h|d)\b|per (second|minute)", shown)
     if name == "littles_law":

@@ -245,6 +245,8 @@ def test_a_recording_and_its_calls_for_pandas_give_the_same_values(name):
     expected = OF_CALLS[name](PUBLIC[name], recording().calls if is_of_requests else recording())
     if name not in charts.__all__:  # the seconds after the last call are only in the recording
         assert_same(expected_of(name), expected)
+    if name == "waterfall":  # only the recording tells waiting from working
+        expected = OF_CALLS[name](PUBLIC[name], recording().calls)
     found = OF_CALLS[name](PUBLIC[name], recording().to_pandas("calls"))
     assert_same(found, expected, recording().facts.start)
 

@@ -78,7 +78,7 @@ def run_notebook(page, address, name):
 
 def test_new_notebook_runs_follows_the_theme_and_is_readable_untrusted(address, page, tmp_path):
     run_notebook(page, address, "shop.ipynb")
-    is_better = page.locator("td:nth-child(2)", has_text="(better)")
+    is_better = page.locator("td:nth-child(2)", has_text="▲")
     better = page.locator(".jp-OutputArea tr", has=is_better)
     better.first.wait_for()
     answer = " ".join(better.all_inner_texts())

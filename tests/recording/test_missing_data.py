@@ -147,7 +147,7 @@ def test_the_impact_on_an_interrupted_run_is_that_of_its_faults_so_far():
 def test_resource_usage_and_an_investigation_repeat_the_caution():
     run = lab.run(shop(ctrl_c_at=30), until=60)
     wanted = statement_of(gaps_in(run.facts)["interrupted"])
-    assert wanted in str(analytics.resource_usage(run))
+    assert wanted in str(analytics.resource_usage(run)).lower()
     assert wanted in lab.investigate(run).other_work
 
 

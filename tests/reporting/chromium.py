@@ -30,6 +30,6 @@ FLAWS = """() => {
     ...all(".box text:not(:empty)").filter((e) => leaves(box(e), box(e.parentNode.children[1]))),
     ...all(":is(.axis, .scale) span + span").filter((e) => meets(box(e), box(e.previousSibling))),
     ...all(".panel").filter((e) => box(e).width < (e.closest(".named") ? 60 : 90)),
-    ...all(".panel:not(:is(.named, .bare) *)").filter((e) => box(e).height < 13),
+    ...all(".panel:not(:is(.named, .bare) *)").filter((e) => e.offsetHeight < 13),
   ].map((e) => e.outerHTML.slice(0, 100));
 }"""

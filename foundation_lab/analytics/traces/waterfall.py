@@ -17,6 +17,7 @@ from foundation_lab.charts.drawing.chart import Chart
 from foundation_lab.charts.shapes.waterfall import chart_of
 from foundation_lab.recording.ids import full_id
 from foundation_lab.recording.traces.call_table import served_calls
+from foundation_lab.recording.work.kinds import PROCESSES, obstacle_to_derived_work
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Sequence
@@ -95,7 +96,7 @@ def traces_of(
 
     Only a whole simulation tells all waits. That is not read if it `is_large`.
     """
-    if not recording.facts.is_simulated or is_large:
+    if is_large or not _can_follow(recording):
         doubt = _NOT_FOLLOWED if recording.facts.is_simulated else NOT_RECORDED
         traces = [_with_cause(each.trace(doubt), each.request) for each in requests]
         if is_large or not recording.facts.files:
@@ -111,9 +112,14 @@ def traces_of(
     return traces, _with_causes(recording, found)
 
 
+def _can_follow(recording: Events) -> bool:
+    """Return whether a run has the cause of each event, which old ones and saved periods lack."""
+    return recording.facts.is_simulated and not obstacle_to_derived_work(recording, PROCESSES)
+
+
 def _request(recording: Events, request: str | None) -> Trace | None:
     is_ended = request is None or request in recording.requests["correlation_id"]
-    if request is not None and not is_ended and recording.facts.is_simulated:
+    if request is not None and not is_ended and _can_follow(recording):
         trace = simulated.Journeys(recording, [request]).journey(request)
         if trace is not None and trace.whole.state == IN_FLIGHT:
             return trace

@@ -23,7 +23,7 @@ _ANALYSES: Final = {"percentiles", "trends", "correlations", "anomalies", "break
 """The functions of `lab` that users try to add to a report by name."""
 
 _LONGEST_STEM: Final = 21
-"""With " intervals", this fills the 31 characters that Excel allows in a sheet's name."""
+"""With an ending such as " settings", this fits the 31 characters that Excel allows in a sheet's name."""
 
 
 @dataclass(frozen=True)
@@ -65,7 +65,7 @@ def sections_of(given: object) -> list[Section]:
 
 
 def _with_sheets_named(blocks: Sequence[Block], title: str) -> list[Block]:
-    """Name an item's main sheet after its section, and its others as in ``Costs intervals``."""
+    """Name an item's main sheet after its section, and its others as in ``Costs settings``."""
     sheets = [table for table in _tables_in(blocks) if table.has_sheet and len(table)]
     # The verdicts on objectives, which can be turned, come before a result's main table.
     main = min(sheets, key=lambda table: table.can_turn, default=Table())

@@ -50,7 +50,7 @@ def test_each_of_three_runs_is_compared_with_the_first_under_one_ranking():
         assert own.equals(lab.compare(runs["usual"], runs[name]).frame)
     assert lab.compare(*runs.values()).frame.drop("setting").equals(found.frame.drop("setting"))
     chart = change_plots.changes(found)
-    assert (len(chart.panels), len(chart.faults)) == (2, 0)  # the outage is not that of `slow`
+    assert (len(chart.panels), len(chart.lanes)) == (2, 0)  # the outage is not that of `slow`
 
 
 def test_the_confidence_holds_for_all_runs_together():

@@ -256,6 +256,6 @@ def test_more_failures_are_drawn_above_the_work_in_flight_if_latency_seems_to_fa
         return sim
 
     runs = (lab.run(stalling, until=60, overrides={"attempts": n}) for n in (1, 3))
-    layout = lab.compare(*runs).plot().layout
-    assert layout.yaxis.title.text.startswith("error rate")
-    assert "in flight" in layout.yaxis2.title.text
+    first, second, *_ = lab.compare(*runs)._chart().panels
+    assert "error rate" in first.heading
+    assert "in flight" in second.heading + second.y.title

@@ -71,18 +71,18 @@ def test_sides_with_one_clock_lie_over_each_other():
 
 
 @pytest.mark.parametrize(
-    ("measure", "in_model_time", "title", "first"),
+    ("measure", "in_model_time", "unit", "first"),
     [
-        ("latency", False, "median (ms)", 100),
-        ("latency", True, "median (model units)", 0.1),
-        ("rate", False, "requests (per second)", 0.1),
-        ("rate", True, "requests (per model unit)", 0.1),
-        ("errors", True, "failed (%)", 10),
+        ("latency", False, "ms", 100),
+        ("latency", True, "model units", 0.1),
+        ("rate", False, "per second", 0.1),
+        ("rate", True, "per model unit", 0.1),
+        ("errors", True, "%", 10),
     ],
 )
-def test_values_are_in_the_unit_of_their_axis(measure, in_model_time, title, first):
+def test_values_are_in_the_unit_of_their_axis(measure, in_model_time, unit, first):
     drawn = chart(measure=measure, in_model_time=in_model_time)
-    assert (drawn.panels[0].y.title, drawn.marks[-1].y[0]) == (title, pytest.approx(first))
+    assert (drawn.panels[0].y.unit, drawn.marks[-1].y[0]) == (unit, pytest.approx(first))
 
 
 def test_each_finding_has_its_lines_and_its_shade_in_its_own_panel():
@@ -111,5 +111,5 @@ def test_the_metric_of_the_headline_has_the_first_panel():
     drawn = changes(lab.compare(with_outages(), with_outages(10, 25)))
     ((place, panel),) = (each for each in enumerate(drawn.panels) if "rate" in each[1].heading)
     before = next(line for line in drawn.marks if (line.name, line.panel) == ("before", place))
-    assert (place, panel.heading in drawn.finding, panel.y.title) == (0, True, "error rate (%)")
+    assert (place, panel.heading in drawn.finding, panel.y.unit) == (0, True, "%")
     assert set(before.y) == {0}

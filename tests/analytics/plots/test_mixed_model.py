@@ -7,11 +7,12 @@ import polars as pl
 import pytest
 
 from foundation_lab import analytics, lab
+from foundation_lab.charts.drawing.chart import RunTime
+from foundation_lab.charts.page.rulers import time_ticks
 from foundation_lab.charts.palette import BLACK, BLUE, SKY
 from foundation_lab.errors import UnknownName
 from foundation_lab.reporting import charts
 from foundation_lab.reporting.plotting import plot
-from foundation_lab.reporting.views.windows import Windows
 from foundation_lab.units.clock import Clock
 from foundation_lab.units.formatting import duration_text
 from tests.food_delivery import END, food_delivery
@@ -65,8 +66,8 @@ def test_runs_with_different_faults_have_no_bands():
 
 
 def test_short_span_late_in_a_run_has_distinct_labels():
-    labels = Windows((210.3, 210.7), Clock()).axis()
-    assert all(f">{time} s<" in labels for time in (210.4, 210.5, 210.6))
+    labels = {tick.text for tick in time_ticks(RunTime(Clock(), 210.3, 210.7), 5)}
+    assert labels >= {"210.4 s", "210.5 s", "210.6 s"}
 
 
 def test_run_has_a_panel_for_each_stream():

@@ -277,7 +277,7 @@ def test_a_chain_of_queues_is_followed_to_its_end():
     middle = refusal(0, "b", 0, 100) + visit(1, "b", 0, 0, 100)
     found = found_in(FULL, middle, refusal(1, "c", 0, 100), visit(2, "c", 0, 0, 100))
     assert (found.resource, found.waits_for) == ("c", {"a": "b", "b": "c"})
-    assert found.clauses[0].endswith("b, which c holds up")
+    assert found.clauses[0].endswith("`b`, which `c` holds up")
 
 
 def test_of_two_inner_resources_the_longer_wait_decides():

@@ -277,7 +277,7 @@ def test_any_heading_gives_a_sheet_for_each_table(heading):
 
 def test_sheets_of_a_sweep_keep_their_endings_under_any_heading():
     _, intervals, runs = sheets({"🔥" * 30: depot_sweep()})
-    assert (intervals, runs) == ("🔥" * 10 + " intervals", "🔥" * 10 + " runs")
+    assert (intervals, runs) == ("🔥" * 10 + " settings", "🔥" * 10 + " runs")
     assert len(sheets({"a" * 21 + " runs": depot_sweep()})) == 3
 
 

@@ -63,7 +63,7 @@ def test_a_comparison_of_dataframes_has_a_table(report):
     before, after = (pl.DataFrame({"duration": [size] * 400}) for size in (0.1, 0.3))
     page = report(lab.compare(before, after))
     assert [row[:2] for row in table_rows(page)] == [["all requests", "p50 latency"]]
-    assert page.td.parent.strong.text == "100 ms → 300 ms ▲"
+    assert page.td.parent.strong.text == "100 ms → 300 ms ▲ 3.0×"
 
 
 def test_sections_keep_their_markdown_but_not_their_html(report):

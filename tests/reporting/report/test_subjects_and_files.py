@@ -71,7 +71,8 @@ def commands(monkeypatch):
 def test_sweep_of_one_number_opens_with_its_trend(sweep, tmp_path):
     text, page = verdict(sweep, tmp_path, sections="## Advice\nBuy.", title="Disks")
     assert text.startswith("Mean latency rose from 19.6 ms at mean=0.02 to 490 ms at mean=0.5")
-    assert [each["id"] for each in page.select("section")][:3] == ["answer", "own-1", "plot"]
+    assert [each["id"] for each in page.select("section")][:3] == ["answer", "own-1", "reading"]
+    assert page.select("#answer #plot")
     assert page.h1.text == "Disks"
     assert text == sweep.view().headline.replace("`", "")
 
@@ -201,7 +202,7 @@ def test_pdf_is_printed_with_the_answer_and_the_appendix(run, tmp_path):
         ["pdftotext", path, "-"], capture_output=True, text=True, check=True
     ).stdout
     assert (
-        text.index("Nothing unusual")
+        text.index("peaked at")
         < text.index("Buy three")
         < text.index("backend.served\n", text.index("Appendix"))
     )
