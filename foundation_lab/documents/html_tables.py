@@ -100,8 +100,9 @@ def _table(columns: Sequence[_Column], style: Style, layout: str = "") -> str:
 def _columns(grid: TextTable) -> Iterator[_Column]:
     names = 1 + grid.is_grouped
     for at, (heading, *cells) in enumerate(zip(grid.headings, *grid.rows, strict=True)):
-        is_number = heading in grid.numeric
         texts = set(cells)
+        # A long list, such as one of periods, must wrap as words do.
+        is_number = heading in grid.numeric and max(map(_unbroken, texts)) <= _LONGEST_WORD
         of_heading = _HEADING * max(map(_width, heading.split()), default=0)
         whole = max(map(_width, texts))
         if is_number:

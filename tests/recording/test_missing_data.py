@@ -148,7 +148,7 @@ def test_resource_usage_and_an_investigation_repeat_the_caution():
     run = lab.run(shop(ctrl_c_at=30), until=60)
     wanted = statement_of(gaps_in(run.facts)["interrupted"])
     assert wanted in str(analytics.resource_usage(run)).lower()
-    assert wanted in lab.investigate(run).other_work
+    assert wanted in lab.investigate(run).other_work.lower()
 
 
 def test_ctrl_c_marks_aggregates_and_simpy_models():

@@ -23,7 +23,7 @@ _ANALYSES: Final = {"percentiles", "trends", "correlations", "anomalies", "break
 """The functions of `lab` that users try to add to a report by name."""
 
 _LONGEST_STEM: Final = 21
-"""With an ending such as " settings", this fits the 31 characters that Excel allows in a sheet's name."""
+"""With " settings", this fits the 31 characters that Excel allows in a sheet's name."""
 
 
 @dataclass(frozen=True)
