@@ -183,6 +183,8 @@ def _without_styles(markup: str) -> str:
         label, value, reference = (line.text for line in figure.find_all(recursive=False))
         separator = " · " if figure.find_next_sibling() else ""
         figure.replace_with(f"{label}: {value}{reference and f' ({reference})'}{separator}")
+    for span in output.select("span"):
+        span.unwrap()
     for element in output.find_all():
         element.attrs.clear()
     content = " ".join(str(output).split())

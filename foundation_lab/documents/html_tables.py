@@ -154,7 +154,7 @@ def _cell(text: str, column: _Column, style: Style) -> str:
     if isinstance(text, Changed):
         return _change(text, style)
     if column.look == "number":
-        content = _BEFORE_LIMIT.sub("<br>", escaped(text))
+        content = _BEFORE_LIMIT.sub("<br/>", escaped(text))
     elif style.names.has_key(text) and (column.is_name or column.heading == "stream"):
         content = style.key(text) + style.name(text, tag="span")
     else:

@@ -110,7 +110,7 @@ class Style:
             return f"<code{self.look('call')}>{escaped(name)}</code>"
         start, own, end = map(escaped, self.names.parts(name))
         if self.is_page and len(name) > _LONGEST_UNBROKEN:
-            start, own, end = (_BETWEEN_WORDS.sub("<wbr>", part) for part in (start, own, end))
+            start, own, end = (_BETWEEN_WORDS.sub("<wbr/>", part) for part in (start, own, end))
         shared = self.look("shared")
         start, end = (part and f"<span{shared}>{part}</span>" for part in (start, end))
         look = self.look("name" if tag == "code" or not self.is_page else "named")
