@@ -174,4 +174,4 @@ def _change(cell: Changed, style: Style) -> str:
     remark = cell.remark and f"<span{style.look('remark')}>{escaped(cell.remark)}</span>"
     mark = cell.mark and f" <small{style.look('mark')}><span{tone}>{cell.mark}</span></small>"
     content = " ".join(parts) + remark + mark
-    return content if style.is_page else f"<div{style.look('change')}>{content}</div>"
+    return content if style.is_page else f"<span{style.look('change')}>{content}</span>"
