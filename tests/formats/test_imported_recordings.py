@@ -71,8 +71,8 @@ def test_notes_for_learning_say_what_does_not_fit(doubtful):
 
 def test_report_begins_with_what_does_not_fit(doubtful, tmp_path):
     page = write_report(doubtful, tmp_path / "report.html").read_text(encoding="utf-8")
-    opening = page[page.index("<h1") : page.index("<h2")]
-    assert len(re.findall("Does not fit: [^<]*whole seconds", opening)) == 1
+    opening = page[page.index("<h1") : page.index("</section>")]
+    assert len(re.findall("Does not fit: .*?whole seconds", opening)) == 1
 
 
 def test_alert_rules_see_requests_and_calls(recording):

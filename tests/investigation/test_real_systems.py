@@ -64,7 +64,7 @@ class System:
 
 def sentence(recording):
     card = answer(Evidence(recording)).card
-    return " ".join([card.headline, *card.findings])
+    return " ".join([card.headline, *card.details, *card.findings])
 
 
 @pytest.mark.parametrize("slow", ["postgresql", "shop"])
@@ -241,7 +241,7 @@ def test_answer_names_the_route_that_always_fails(tmp_path):
         system.span("shop", SERVER, now, now + 0.1, name=name, failed=name == "pay")
 
     said = sentence(System(tmp_path, serve).recording)
-    assert said.endswith("failures are of pay, which failed in 100 % of its requests.")
+    assert said.endswith("failures are of `pay`, which failed in 100 % of its requests.")
 
 
 def test_calls_without_a_duration_do_not_count_as_fast(tmp_path):
