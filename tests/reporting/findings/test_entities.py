@@ -30,5 +30,5 @@ def test_failures_exclude_the_warm_up_and_are_known_beside_open_work(warm_up, st
         env.process(clinic(env, stuck_from))
         return env
 
-    card, _ = answer(Evidence(lab.run(model, until=200, warm_up=warm_up)))
+    card = answer(Evidence(lab.run(model, until=200, warm_up=warm_up))).card
     assert counts in " ".join([card.headline, *card.details, *card.findings])

@@ -158,8 +158,9 @@ def test_security_policy_allows_only_the_script_of_the_page(page: Page) -> None:
 
 def test_page_embeds_only_the_data_of_its_figures(shop: Recording) -> None:
     page = BeautifulSoup(render(shop, appendix=False), "html.parser")
-    holders = {each.find_parent("section")["id"] for each in page.select("[type$=json]")}
-    assert holders == {"overview"}
+    timeline, waterfalls = page.select("[type$=json]")
+    assert timeline.find_parent("section")["id"] == "overview"
+    assert '"waterfalls"' in waterfalls.string
 
 
 def test_names_from_a_recording_are_escaped(page: Page) -> None:
