@@ -182,7 +182,7 @@ def opened_verdicts(page):
     return verdicts
 
 
-@pytest.mark.parametrize(("seconds", "took"), [(1, {"1 s", "4 s"}), (0, {"3 s"})])
+@pytest.mark.parametrize(("seconds", "took"), [(1, {"1 s", "3 s", "4 s"}), (0, {"3 s"})])
 def test_waterfall_spans_the_work_that_was_clicked(page, reports_on_jobs, seconds, took):
     page.goto(reports_on_jobs[seconds].as_uri())
     assert {re.search(r"took (\d s)", each)[1] for each in opened_verdicts(page)} == took
