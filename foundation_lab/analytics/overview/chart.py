@@ -35,7 +35,9 @@ def overlays(runs: Runs, charted: Sequence[tuple[str, str]]) -> Chart:
     A latency without windows of its own, such as p95 or the mean, is shown by the nearest one.
     """
     lines = Lines(runs)
-    return _chart(lines, "Changes", overlay_charts(lines, charted) or stream_charts(lines))
+    return _chart(
+        lines, "Changes over time", overlay_charts(lines, charted) or stream_charts(lines)
+    )
 
 
 def resources_chart(runs: Runs) -> Chart | None:
