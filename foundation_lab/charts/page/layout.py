@@ -131,7 +131,7 @@ def layout_of(chart: Chart, title: str) -> Layout:
     texts = [title, "    ".join(f"MM{key.text}" for key in keys), notes]
     height += sum(_lines(text, PICTURE_WIDTH) * _NAME for text in texts) + 3 * LINE
     height += sum(_height(row, columns) for row in rows)
-    # Stacked panels shrink to fit on one sheet. A timeline goes on, and repeats its ruler.
+    # Stacked panels shrink to fit on one sheet. A timeline spans several, each with its ruler.
     if columns == 1 and not is_timeline and _PRINTED_HEIGHT < height <= 2 * _PRINTED_HEIGHT:
         style += f";--fit:{_PRINTED_HEIGHT / height:.2f}"
 
