@@ -62,7 +62,8 @@ def views(notebook: nbformat.NotebookNode) -> list[str]:
 def cells(bundle: dict[str, object]) -> list[list[str]]:
     """Return the texts in the rows of a table, with the units that a notebook shows."""
     rows = re.findall("<tr>(.*?)</tr>", str(bundle["text/html"]))
-    return [re.findall("<td[^>]*>(.*?)</td>", row) for row in rows[1:]]
+    marked_up = [re.findall("<td[^>]*>(.*?)</td>", row) for row in rows[1:]]
+    return [[re.sub("<.*?>", "", cell) for cell in row] for row in marked_up]
 
 
 def table_lengths(bundles: list[dict[str, object]], selector: str = "table") -> list[int]:
@@ -89,14 +90,14 @@ def check_real_telemetry(notebook: nbformat.NotebookNode) -> None:
 def check_tour(notebook: nbformat.NotebookNode) -> None:
     """Readers queue for the database, votes lose messages, and no open table exceeds ten rows."""
     lengths = table_lengths(displayed(notebook), "table:not(details table)")
-    assert len(lengths) == 17
+    assert len(lengths) == 14
     assert max(lengths) <= 10
     assert sum(FIGURE in bundle for bundle in displayed(notebook)) == 6
     shown = str(displayed(notebook))
     assert "caused 301 `readers` requests to fail" in shown
     assert "error rate temporarily rose" in shown
     assert "`breaker` (293) or `db` (8)" in shown
-    assert ["readers", "mean", "db", "queue_length", "0.97"] in [
+    assert ["readers", "mean", "db", "queue length", "0.97"] in [
         row[:5] for each in displayed(notebook) if "text/html" in each for row in cells(each)
     ]
     assert "between 120 s and 152 s" in shown
@@ -124,10 +125,10 @@ def check_analyses_to_report(notebook: nbformat.NotebookNode) -> None:
 
 
 def check_what_if(notebook: nbformat.NotebookNode) -> None:
-    (curves,) = views(notebook)
+    (curves,) = [view for view in views(notebook) if "Successful requests per second" in view]
     assert "budget_of_a_ratio" in curves
     rows = [row for each in displayed(notebook) if "text/html" in each for row in cells(each)]
-    assert {row[0] for row in rows if len(row) > 1 and "(better)" in row[1]} == {
+    assert {row[0] for row in rows if len(row) > 1 and "▲" in row[1]} == {
         "no_retries",
         "budget_of_successes",
         "newest_first",
@@ -176,7 +177,7 @@ def check_from_traces(notebook: nbformat.NotebookNode) -> None:
     """The learned workers wait for payments, and the rule fires only on Black Friday."""
     _, findings, _, _, percentiles, alerts = displayed(notebook)
     assert "was full for" in str(findings)
-    assert "waited for payments.charge" in str(findings)
+    assert "blocked on `payments.charge`" in str(findings)
     error_rate = {tuple(row[:2]): row[3] for row in cells(percentiles)}
     p99 = {row[0]: row[-1] for row in cells(percentiles) if row[1] == "gateway_browse"}
     assert re.fullmatch(r"5\d(\.\d)? s", p99["Black Friday"])

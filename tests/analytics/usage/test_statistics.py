@@ -268,7 +268,7 @@ def test_a_backend_keeps_its_name_beside_a_namesake():
     sim.process(pool.call(db.request))
     usage = analytics.resource_usage(run(sim, 2))
     assert dict(usage["kind", "resource"].rows()) == {"pool": "db.pool", "backend": "db"}
-    assert "2 resources, 0 s to 2 s" in caption_of(usage)
+    assert about_of(usage).rows == "2 resources, 0 s to 2 s"
     assert "no bottleneck" in caption_of(usage)
     assert "mean_wait" in about_of(usage).seconds
     assert "utilisation" in about_of(usage).main_columns
