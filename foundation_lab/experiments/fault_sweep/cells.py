@@ -11,6 +11,7 @@ from msgspec.structs import replace
 from foundation_lab.faults import CacheFlush, Crash, LoadStep, Partition, Pause, SlowDown
 from foundation_lab.faults.injection import groups_of, schedule_faults
 from foundation_lab.faults.targets import names_for, targets_for, targets_named
+from foundation_lab.units.formatting import first_few
 from foundation_lab.units.instants import reached
 from foundation_lab.units.quantities import seconds
 
@@ -34,6 +35,9 @@ NOTHING_TO_STRIKE: Final = (
     "Nothing in the model, or among the targets, supports these faults. Add a service, workload or "
     "agent, or pass other faults, as in faults=[Crash()]."
 )
+
+_MOST_NAMES: Final = 3
+"""The agents of a group, and the groups of a partition, that are all named."""
 
 
 class Timing(NamedTuple):
@@ -142,9 +146,10 @@ def targets_of(sim: Simulation, fault: Fault, chosen: Sequence[str] | None) -> l
     Raises:
         ValueError: A name or a parameter is wrong. No run should be needed to show that.
     """
-    if fault.service or groups_of(fault) is not None:
+    groups = groups_of(fault)
+    if fault.service or groups is not None:
         _check(sim, fault, fault.service)
-        return [place_of(fault)]
+        return [fault.service if groups is None else " | ".join(map(", ".join, groups))]
     if chosen is None:
         # A retry or a timeout runs in its caller's process, so it cannot crash on its own.
         names = [
@@ -160,9 +165,16 @@ def targets_of(sim: Simulation, fault: Fault, chosen: Sequence[str] | None) -> l
 
 
 def place_of(fault: Fault) -> str:
-    """Return the target of a fault, or its groups, as in ``n1 | n0, n2``."""
+    """Return the target of a fault, or its groups, in few enough words for a headline.
+
+    >>> place_of(Partition(groups=[["n1", "n2"], ["n0", "n3", "c1", "c2"]]))
+    'n1, n2 | n0 and 3 more'
+    """
     groups = groups_of(fault)
-    return fault.service if groups is None else " | ".join(map(", ".join, groups))
+    if groups is None:
+        return fault.service
+    sides = (first_few(group, 1 if group[_MOST_NAMES:] else _MOST_NAMES) for group in groups)
+    return first_few(sides, _MOST_NAMES, " | ")
 
 
 def _check(sim: Simulation, fault: Fault, name: str) -> None:
