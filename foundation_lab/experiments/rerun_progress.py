@@ -25,6 +25,10 @@ class RerunProgress(Progress):
         self._since, self._length = run.facts.since, run.facts.until - run.facts.since
         self._count, self._begun = count, 0
 
+    def __getstate__(self) -> dict[str, object]:
+        """Return the state of a copy on a worker, which shows nothing."""
+        return vars(self) | {"is_visible": False, "_display": None}
+
     def of_next_rerun(self) -> Callable[[float], None] | bool:
         """Return the argument `progress` for the rerun that is about to begin."""
         earlier, total = self._begun * self._length, self._count * self._length

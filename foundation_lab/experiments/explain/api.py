@@ -24,6 +24,7 @@ from foundation_lab.experiments.models.source import (
     ModelFunction,
     model_to_repeat,
     obstacle_to_unasked_rerun,
+    where_it_ran,
     with_function,
 )
 from foundation_lab.experiments.rerun_progress import RerunProgress
@@ -150,7 +151,7 @@ def explanation_of(
     if found is None and reruns and not is_asked:
         found = obstacle_to_unasked_rerun(run)
     if found is None:
-        found = _replayed(run, problem, reruns, essential)
+        found = where_it_ran(run, lambda run: _replayed(run, problem, reruns, essential))
     if is_asked and isinstance(found, _Found):
         _ASKED.setdefault(run, {})[problem.rule] = found
     if isinstance(found, str):

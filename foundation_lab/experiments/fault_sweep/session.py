@@ -76,6 +76,7 @@ class Session:
                 stack.enter_context(self._bar).show(checking)
             yield
             self._meter.finish()
+        self.models = replace(self.models, hash_seed=self.experiment.hash_seed)
 
     def calibrated_runner(self, *, counts_lost_work: bool) -> Runner:
         """Check the model without faults, and return the runner for those with faults."""

@@ -7,6 +7,7 @@ Start with `pool`.
 - `pickler`, `structs`: pickle whatever the worker cannot import.
 - `worker`: the entry point on the worker.
 - `process`, `import_path`: start a local worker process with the caller's import path.
+- `elsewhere`: repeats a run on a worker, with the hash seed that it had.
 - `idle_workers`: keeps workers alive for the next experiment on the same model.
 - `kept_runs`: keeps the runs of sweeps in temporary files for their analyses.
 - `worker_warnings`: passes warnings from workers back to the caller.

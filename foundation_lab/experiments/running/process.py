@@ -38,14 +38,25 @@ _BOOTSTRAP: Final = (
 )
 
 
+def chosen_hash_seed() -> str | None:
+    """Return the user's ``PYTHONHASHSEED``. Without one, this process has a random hash seed."""
+    given = os.environ.get("PYTHONHASHSEED", "")
+    return given if given.isdigit() else None
+
+
+def usual_hash_seed() -> str:
+    """Return the hash seed of workers."""
+    return chosen_hash_seed() or WORKER_DEFAULTS["PYTHONHASHSEED"]
+
+
 class Process:
     """A new interpreter with the caller's import path. It exits when the caller does."""
 
-    def __init__(self) -> None:
+    def __init__(self, hash_seed: str | None = None) -> None:
         (their_requests, requests), (replies, their_replies) = os.pipe(), os.pipe()
         self._requests, self._replies = os.fdopen(requests, "wb"), os.fdopen(replies, "rb")
         try:
-            self._child = _spawn([their_requests, their_replies])
+            self._child = _spawn([their_requests, their_replies], hash_seed or usual_hash_seed())
         finally:
             os.close(their_requests)
             os.close(their_replies)
@@ -97,16 +108,14 @@ class Process:
         self._requests.flush()
 
 
-def _spawn(pipes: list[int]) -> subprocess.Popen[bytes]:
+def _spawn(pipes: list[int], hash_seed: str) -> subprocess.Popen[bytes]:
     options: dict[str, Any] = {"pass_fds": pipes}
     if sys.platform == "win32":
         pipes = [msvcrt.get_osfhandle(pipe) for pipe in pipes]
         for handle in pipes:
             os.set_handle_inheritable(handle, True)  # noqa: FBT003  (it takes no keywords)
         options = {"startupinfo": subprocess.STARTUPINFO(lpAttributeList={"handle_list": pipes})}
-    environment = WORKER_DEFAULTS | dict(os.environ)
-    if not environment["PYTHONHASHSEED"].isdigit():
-        environment["PYTHONHASHSEED"] = WORKER_DEFAULTS["PYTHONHASHSEED"]
+    environment = WORKER_DEFAULTS | dict(os.environ) | {"PYTHONHASHSEED": hash_seed}
     command = [sys.executable, "-P", "-c", _BOOTSTRAP]
     child: Any = subprocess.Popen(command, stdin=subprocess.PIPE, env=environment, **options)  # noqa: S603  (this Python)
     with suppress(OSError), child.stdin:  # the first call reports a failed start

@@ -183,3 +183,23 @@ def billing(seed=1, *, bug=False):
     fl.Workload(sim, "web", fl.constant_rate(2), lambda: jobs.publish(next(orders)))
     testing.monitor(sim, ONCE).attach()
     return sim
+
+
+def roll_call(seed=1, *, raises=False):
+    """`desk` numbers its calls in `ram`, and calls its guests in the order of a set."""
+    guests = {f"guest {number}" for number in range(12)}
+
+    def call(desk):
+        while True:
+            yield 1
+            desk.ram["last"] = desk.ram.get("last", 0) + 1
+            if raises and desk.ram["last"] < desk.disk.get("last", 0):
+                raise KeyError("last")
+            if raises:
+                desk.disk["last"] = desk.ram["last"] + 1
+            telemetry.emit("shop.charged", order=desk.ram["last"], guests=", ".join(guests))
+
+    sim = fl.Simulation(seed)
+    AgentRegistry(sim).register("desk", main=call)
+    testing.monitor(sim, ONCE).attach()
+    return sim

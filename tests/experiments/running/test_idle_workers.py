@@ -39,7 +39,9 @@ def started(monkeypatch):
     """The workers that sweeps start in this test."""
     processes = []
     idle_workers.close_all()
-    monkeypatch.setattr(pool, "Process", lambda: processes.append(Process()) or processes[-1])
+    monkeypatch.setattr(
+        pool, "Process", lambda seed: processes.append(Process(seed)) or processes[-1]
+    )
     return processes
 
 
