@@ -1,4 +1,3 @@
-import inspect
 import math
 
 import numpy as np
@@ -10,7 +9,6 @@ from hypothesis import given, strategies as st
 
 from foundation_lab import Simulation, Slots
 from foundation_lab.simulation import waits_in_queue
-from foundation_lab.simulation.queues import fifo_waits as simple_queues
 
 SECONDS = st.sampled_from([0, 0.1, 0.2, 0.3, 1]) | st.floats(0, 10)
 
@@ -48,7 +46,6 @@ def test_waits_equal_those_of_a_resource_to_the_last_bit(engine, customers, serv
     gaps, services = [gap for gap, _ in customers], [service for _, service in customers]
     expected = simulated(env, gaps, services, serve)
     assert waits_in_queue(gaps, services, servers) == expected
-    assert inspect.unwrap(simple_queues._waits)(gaps, services, servers) == expected
 
 
 @pytest.mark.parametrize("servers", [1, 4, 23])
@@ -67,6 +64,42 @@ def test_waits_equal_those_of_slots_to_the_last_bit(servers):
     expected = simulated(sim, gaps.tolist(), services.tolist(), serve)
     assert waits_in_queue(gaps, services, servers) == expected
     assert np.median(expected) > 0
+
+
+LONG_QUEUES = {
+    "light load": lambda rng, size: (rng.exponential(5, size), rng.exponential(1, size)),
+    "heavy load": lambda rng, size: (rng.exponential(1.05, size), rng.exponential(1, size)),
+    "overload": lambda rng, size: (rng.exponential(0.5, size), rng.lognormal(size=size)),
+    "whole seconds": lambda rng, size: (rng.integers(0, 5, size), rng.integers(0, 4, size)),
+    "near ties": lambda rng, size: (rng.integers(0, 5, size) / 10, rng.integers(0, 4, size) / 10),
+}
+
+
+@pytest.mark.parametrize("name", LONG_QUEUES)
+def test_long_queue_with_one_server_has_the_waits_of_the_recursion_to_the_last_bit(name):
+    gaps, services = LONG_QUEUES[name](np.random.default_rng(1), 6000)
+    arrival, free_at, expected = 0.0, 0.0, []
+    for gap, service in zip(gaps.tolist(), services.tolist(), strict=True):
+        arrival += gap
+        expected.append(max(free_at, arrival) - arrival)
+        free_at = max(free_at, arrival) + service
+    assert waits_in_queue(gaps, services) == expected
+    assert waits_in_queue(gaps.tolist(), services.tolist()) == expected
+
+
+@pytest.mark.parametrize(
+    "wrong",
+    [
+        np.array([1, -1]),
+        np.array([1, math.nan]),
+        np.array([1, math.inf]),
+        np.ma.array([1.0, 1.0], mask=[False, True]),
+        pd.Series([1, None], dtype="Float64"),
+    ],
+)
+def test_invalid_time_in_an_array_is_named_with_its_position(wrong):
+    with pytest.raises(ValueError, match=r"^gaps\[1\]="):
+        waits_in_queue(wrong, [1.0, 1.0])
 
 
 @pytest.mark.parametrize(
