@@ -1,4 +1,4 @@
-"""Agents that take the usual and the unusual ways through the compiled functions."""
+"""Agents that meet every kind of network, message body and fault."""
 
 from contextlib import suppress
 from functools import partial

@@ -278,3 +278,16 @@ def test_disabled_telemetry_does_not_change_the_network() -> None:
         world.run()
     assert (network.received, network.dropped) == (silent.received, silent.dropped)
     assert sim.now == twin.now
+
+
+def test_context_of_the_main_program_returns_after_an_error_in_an_arrival() -> None:
+    sim = Simulation()
+    registry = AgentRegistry(sim, network=Network(sim, latency=1))
+    registry.register("ada", node="far").send("ada")
+    sim.telemetry.emit("test.later")
+    sim.telemetry.attach("bug", Network.MessageReceived, lambda _: 1 / 0, on_error="raise")
+    main = sim.telemetry.main
+    before = main.context, main.cause
+    with pytest.raises(ZeroDivisionError):
+        sim.run()
+    assert (main.context, main.cause) == before
