@@ -16,6 +16,7 @@ from foundation_lab.recording.work.journeys.background import may_have_backgroun
 from foundation_lab.recording.work.sequels import Sequels
 from foundation_lab.simulation.kernel.process import ABANDONED
 from foundation_lab.simulation.open_work import callers_of
+from foundation_lab.telemetry.events import queue
 
 if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
@@ -35,6 +36,7 @@ class JourneyWatch:
         self.sequels = Sequels()
         self._engine, self._workers, self._load = engine, workers, load
         self._has_background = self._watches_requests = False
+        self._has_reader: dict[str, bool] = {}  # by queue
 
     def attach(self, run: Recording) -> None:
         """Begin to watch the events."""
@@ -42,6 +44,10 @@ class JourneyWatch:
         for trail in _LATER_PARTS:
             watch(trail.starts, partial(self._note_start, trail))
             watch(trail.ends, partial(self._note_end, trail))
+        if queue.Delivered.event_name in run.counts:
+            read = run.frame(queue.Delivered, ["service_id"]).to_series().unique()
+            self._has_reader = dict.fromkeys(read, True)
+        watch([queue.DeadLettered], self._note_dead_letter)
         # Watching all calls doubles the cost, so it is done only for a model that needs it.
         self._has_background = bool(run.facts.busy_ids) or may_have_background_calls(run)
         if self._has_background:
@@ -52,7 +58,19 @@ class JourneyWatch:
         journeys, ids = self._workers.journeys, self._has_background and self._engine.busy_ids()
         return {journeys[key] for key in ids or () if key in journeys}
 
+    def _note_dead_letter(self, record: Record) -> None:
+        """As during the run, dead letters are work only if a consumer reads them."""
+        if (name := record["to"]) not in self._has_reader:
+            self._has_reader[name] = False
+            self._engine.watch([queue.Delivered], self._note_read_letter, {"service_id": name})
+
+    def _note_read_letter(self, record: Record) -> None:
+        self._has_reader[record["service_id"]] = True
+        self._note_start(MESSAGES, record)
+
     def _note_start(self, trail: Trail, record: Record) -> None:
+        if trail is MESSAGES and not self._has_reader.get(record["service_id"], True):
+            return
         if journey := self._journey_of(trail, record):
             self.sequels.note_start(journey, _part_in(trail, record))
             if trail is not MESSAGES and not self._watches_requests:  # they may handle its failure

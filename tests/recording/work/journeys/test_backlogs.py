@@ -50,3 +50,30 @@ def test_streams_without_a_backlog_are_followed_too():
 def test_journeys_of_a_healthy_pipeline_are_merely_cut_off():
     run = lab.run(pipeline, until=END, overrides={"packing": 0.3})
     assert end_to_end(run)["count"] == len(run.work("journeys"))
+
+
+def with_dead_letters(seed=1, *, has_reader=False):
+    """The last job is still being retried when the run ends at 10 s, and is given up at 11.5 s."""
+    sim = fl.Simulation(seed)
+    letters = fl.Queue(sim, "letters")
+    jobs = fl.Queue(sim, "jobs", max_deliveries=2, retry_delay=6, dead_letters=letters)
+
+    def handle(message):
+        yield 0.25
+        if message.published_at == 5:
+            raise fl.BackendError("the job failed")
+
+    fl.Consumer(sim, "worker", jobs, handle)
+    if has_reader:
+        fl.Consumer(sim, "reader", letters, lambda _: sim.sleep(3))
+    fl.Workload(sim, "web", fl.constant_rate(1), lambda: jobs.publish("job"))
+    return sim
+
+
+@pytest.mark.parametrize(("has_reader", "end"), [(False, 11.5), (True, 14.5)])
+def test_dead_letter_after_the_run_is_followed_only_if_a_consumer_reads_it(has_reader, end):
+    run = lab.run(with_dead_letters, until=10, overrides={"has_reader": has_reader})
+    assert run.facts.is_drained
+    sequels = [sequel for each in run.facts.followed for sequel in each.sequels.values()]
+    assert sequels == [("LATE_OK", end)]
+    assert end_to_end(run)["error_rate"] == pytest.approx(1 / end_to_end(run)["count"])
