@@ -13,6 +13,9 @@ if TYPE_CHECKING:
 
 _MOST_TARGETS: Final = 4
 
+_BETWEEN_SIDES: Final = " | "
+_MOST_ON_A_SIDE: Final = 3
+
 
 def name_faults(faults: Iterable[tuple[str, str]]) -> str:
     """Name faults, given as pairs of kind and target. Each kind is named once.
@@ -23,11 +26,29 @@ def name_faults(faults: Iterable[tuple[str, str]]) -> str:
     '`payments` errors'
     >>> name_faults([("crash", "ann"), ("outage", "db"), ("crash", "cy"), ("crash", "ann")])
     '`ann` and `cy` crash, `db` outage'
+    >>> name_faults([("partition", "a | b, c"), ("partition", "b | a, c")])
+    '2 partitions'
     """
-    return ", ".join(
-        f"{_listed([code(target) for target in targets])} {noun_of_fault(kind)}"
-        for kind, targets in _targets_by_kind(faults).items()
-    )
+    names = []
+    for kind, targets in _targets_by_kind(faults).items():
+        if targets[1:] and any(_BETWEEN_SIDES in target for target in targets):
+            names.append(f"{len(targets):,} {noun_of_fault(kind)}s")  # lists of lists do not read
+        else:
+            names.append(f"{_listed(list(map(code, targets)))} {noun_of_fault(kind)}")
+    return ", ".join(names)
+
+
+def sides_text(sides: Sequence[Sequence[str]]) -> str:
+    """Name the sides of a partition. A large one is counted, after the others.
+
+    >>> sides_text([["a"], ["b", "c"]]), sides_text([["a", "b", "c", "d"], ["e"]])
+    ('a | b, c', 'e | 4 others')
+    """
+    *smaller, largest = sorted(sides, key=len)
+    if len(largest) <= _MOST_ON_A_SIDE:
+        return _BETWEEN_SIDES.join(map(", ".join, sides))
+    named = (first_few(side, _MOST_ON_A_SIDE) for side in smaller)
+    return _BETWEEN_SIDES.join([*named, f"{len(largest):,} others"])
 
 
 def fault_labels(faults: Iterable[tuple[str, str]]) -> list[str]:

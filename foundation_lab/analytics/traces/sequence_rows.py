@@ -1,4 +1,4 @@
-"""The rows of a sequence diagram: messages, crashes and restarts, and folded repetitions."""
+"""The rows of a sequence diagram: messages, faults and violations, and folded repetitions."""
 
 from __future__ import annotations
 
@@ -14,6 +14,7 @@ from foundation_lab.analytics.arguments import require_columns
 from foundation_lab.analytics.calls.messages import messages, select_messages
 from foundation_lab.analytics.calls.session_example import example_session, role_of
 from foundation_lab.analytics.frames import require_recording, seconds_in
+from foundation_lab.analytics.traces.fault_rows import fault_rows
 from foundation_lab.analytics.traces.wording import words_for_run
 from foundation_lab.charts.drawing.canvas import empty_chart
 from foundation_lab.charts.drawing.chart import Chart
@@ -110,11 +111,15 @@ def rows_of(
     rows = [Row("message", row["sent"], _words(row), row, 1) for row in map(_masked, first)]
     if rows and not isinstance(source, pl.DataFrame):
         start, end = filters["start"], filters["end"]
+        agents, began = list(places_of(rows)), rows[0].time
+        ended = max(row.data["arrived"] or row.time for row in rows)
+        rows += fault_rows(source, agents, began, ended)
         if filters["request"] is None:
-            rows += _outages(source, list(places_of(rows)), start, end)
+            rows += _outages(source, agents, start, end)
+            rows += _violations(source, began, ended)
         else:
             last = _last_event(source, filters["request"], frame)
-            outages = _outages(source, list(places_of(rows)), rows[0].time, end)
+            outages = _outages(source, agents, began, end)
             rows += [row for row in outages if row.data["sequence"] <= last]
         rows.sort(key=lambda row: row.data["sequence"])
     return list(islice(_folded(rows) if fold else rows, most)), len(frame)
@@ -219,6 +224,15 @@ def _outages(
             if start is None or not passed(time, start):
                 rows += [began, Row("up", time, "restarted", event)]
     return [*rows, *down.values()]
+
+
+def _violations(recording: Events, start: float, end: float) -> Iterator[Row]:
+    """Yield the rules that an event broke in a period."""
+    for each in recording.facts.defects:
+        if each.events and each.time is not None and start <= each.time <= end:
+            yield Row(
+                "verdict", each.time, f"violation: {each.rule}", {"sequence": each.events[-1]}
+            )
 
 
 def _folded(rows: list[Row]) -> Iterator[Row]:

@@ -249,7 +249,8 @@ class Rule(_Guide):
 class Label(_Guide):
     """A text that has one `side` and one `edge` at a position. Only plotly shows its `tooltip`.
 
-    Its part `bold` is set in bold type.
+    Its part `bold` is set in bold type. With `room`, a narrow page moves it so far that it stays
+    within its panel, and wraps it at that share of the panel's width.
     """
 
     text: str
@@ -263,6 +264,7 @@ class Label(_Guide):
     outline: str | None = None
     tooltip: str = ""
     bold: str = ""
+    room: float = 0
 
 
 @dataclass(frozen=True)

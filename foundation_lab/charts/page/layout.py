@@ -20,7 +20,7 @@ from foundation_lab.charts.page import surroundings
 from foundation_lab.charts.page.rulers import Ruler
 from foundation_lab.charts.page.surroundings import Period
 from foundation_lab.charts.page.tooltips import WIDTH, Lists, packed, tracks_of
-from foundation_lab.charts.palette import ALERT_COLOUR, GRID, RESOLVED_COLOUR
+from foundation_lab.charts.palette import ALERT_COLOUR, GRID, RESOLVED_COLOUR, variable
 from foundation_lab.charts.svg import elements
 from foundation_lab.charts.svg.coordinates import plots_of
 from foundation_lab.charts.svg.elements import PICTURE_WIDTH, safe
@@ -211,13 +211,17 @@ def _cell(cell: _Cell, columns: int) -> str:
     # Upright lines are drawn only if they have their own colour, as a diagram's lifelines do.
     upright = [] if panel.x.grid in {None, GRID} else cell.plot.x.ticks(len(panel.x.ticks))
     marks = frame.grid(upright, cell.ticks) + frame.content(cell.guides)
-    remarks = frame.remarks(cell.guides)
+    sliding = [each for each in cell.guides if isinstance(each, Label) and each.room]
+    remarks = frame.remarks([each for each in cell.guides if not getattr(each, "room", 0)])
     size, box = f"height:{cell.height}px", ""
     if cell.width:
         size = f"max-width:{cell.width}px;aspect-ratio:{cell.width}/{cell.height};margin:0 auto"
         box = f' viewBox="0 0 {cell.width} {cell.height}"'
     content = f'<svg class="marks"{box}>{marks}</svg>'
     content += f"<svg{box}>{remarks}</svg>" if remarks else ""
+    content += "".join(_sliding(label, cell.plot) for label in sliding)
+    if sliding:  # wrapped labels need higher rows
+        size = f"height:calc({cell.height}px * var(--taller, 1))"
     above = f"<small>{_title(panel)}</small>" if heading else ""
     about = [caption.text for caption in panel.captions] if panel.is_strip else []
     label = ", ".join([*heading.splitlines(), *about]) or "chart"
@@ -229,6 +233,28 @@ def _cell(cell: _Cell, columns: int) -> str:
         f'style="{size}">{_y_axis(cell)}'
         f'<div class="zoom"><div>{content}</div></div></div>{_x_axis(cell, columns)}</div>'
     )
+
+
+def _sliding(label: Label, plot: Plot) -> str:
+    """Return a label as HTML, between two gaps that give way if it would leave its panel."""
+    x, y = 100 * share_of(label.at.x, plot.x), 100 * share_of(label.at.y, plot.y)
+    place = f"--x:calc({x:.2f}% + {label.at.right:g}px);bottom:calc({y:.2f}% + {label.at.up:g}px)"
+    look = f"color:{_themed(label.colour)}"
+    if label.room < 1:
+        look += f";max-width:{100 * label.room:.1f}%"
+    if label.background:
+        look += f";background:{_themed(label.background)}"
+    if label.outline:
+        look += f";outline:1px solid {_themed(label.outline)}"
+    words = f'<span style="{look}">{safe(label.text)}</span>'
+    return f'<p class="sliding {label.side} {label.edge}" style="{place}">{words}</p>'
+
+
+def _themed(colour: str) -> str:
+    """Return a colour of the palette, which may be translucent, as CSS that follows the theme."""
+    *rgb, opacity = elements.channels(colour) or (0, 0, 0, 1)
+    opaque = variable(f"#{bytes(map(round, rgb)).hex()}")
+    return opaque if opacity == 1 else f"color-mix(in srgb,{opaque} {opacity:.0%},#0000)"
 
 
 def _in_lines(text: str) -> str:

@@ -1,4 +1,4 @@
-"""A sequence diagram: a lifeline for each agent, and a row for each message, outage or event."""
+"""A sequence diagram: a lifeline for each agent, and a row for each message, fault or event."""
 
 from __future__ import annotations
 
@@ -6,30 +6,37 @@ import re
 from bisect import bisect_left, bisect_right
 from collections import defaultdict
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast
+from itertools import cycle, groupby
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import msgspec
 
 from foundation_lab.charts.drawing.chart import Axis, Chart, Margins, Panel
-from foundation_lab.charts.drawing.marks import Label, Line, Marker, Points, Position
-from foundation_lab.charts.drawing.texts import LONGEST_NAME, shortened, text_width
+from foundation_lab.charts.drawing.labels import fitted, numbered, short_labels
+from foundation_lab.charts.drawing.marks import Box, Label, Line, Marker, Points, Position, Rule
+from foundation_lab.charts.drawing.texts import LONGEST_NAME, shortened
 from foundation_lab.charts.palette import (
+    BAND,
     BLACK,
     BLUE,
     CREAM,
     GREEN,
     GREY,
+    ORANGE,
+    PINK,
+    PURPLE,
     RED,
     SKY,
     WHITE,
     translucent,
 )
-from foundation_lab.units.formatting import duration_text
+from foundation_lab.units.formatting import duration_text, natural_order
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Iterable, Iterator
 
-    from foundation_lab.charts.drawing.marks import Side
+    from foundation_lab.charts.drawing.marks import Guide, Side
+
 ROW_PIXELS: Final = 26
 ROWS_BETWEEN_NAMES: Final = 18
 """The names are repeated so often that a window of 500 pixels always shows them."""
@@ -44,10 +51,19 @@ _ON_LIFELINE: Final = {
 }
 """The kinds of rows that mark one lifeline, with their name in the legend, colour and symbol."""
 
-_BARS: Final = {"work": SKY, "down": RED}
-"""The periods that are drawn along a lifeline."""
+_BARS: Final = {"fault": (GREY, 19), "work": (SKY, 11), "paused": (BLACK, 11), "down": (RED, 11)}
+"""The periods that are drawn along a lifeline, with their colour and their width in pixels."""
 
-_BEHIND_TEXT: Final = translucent(WHITE, 0.4)
+_SIDE_COLOURS: Final = (ORANGE, PURPLE, PINK)
+"""Those of the sides of a partition, from the smallest."""
+
+_SIDE_REACH: Final = 0.44
+"""How far a side extends beyond its lifelines, as a share of the gap to the next."""
+
+_MOST_BYSTANDERS: Final = 8
+"""Up to this many lifelines, an agent gets one only for being on a side of a partition."""
+
+_BEHIND_TEXT: Final = translucent(WHITE, 0.55)
 
 _MARGINS: Final = Margins(left=80, right=24, top=90, bottom=50)
 
@@ -60,8 +76,8 @@ _LEAST_COLUMNS: Final = 1.5
 _ABOVE_NAMES: Final = 16
 """The pixels above a diagram whose title is the heading of its section."""
 
-_MOST_FOR_TEXTS: Final = 1_000
-"""The most pixels that a diagram claims for its texts, so that they scroll only a narrow page."""
+_NARROWEST_COLUMN: Final = 40
+"""The pixels for each lifeline, so that a phone shows seven of them without scrolling."""
 
 _LONG_NUMBER: Final = re.compile(r"(?<![\w.])\d+\.\d{5,}(?!\d|\.\d)")
 """A number with more decimals than people write, which is not part of a name or a version."""
@@ -74,13 +90,15 @@ class Row(msgspec.Struct, frozen=True):
     """One row of a diagram.
 
     Attributes:
-        kind: ``message``, ``departure``, ``down``, ``up``, ``fold``, ``note``, ``verdict``, or a
-            key of `_ON_LIFELINE`.
+        kind: ``message``, ``departure``, ``down``, ``up``, ``fault``, ``fold``, ``note``,
+            ``verdict``, or a key of `_ON_LIFELINE`.
         time: Its time in seconds; of a fold, that of its first message.
         text: Its plain text.
         data: For a message, its row of `analytics.messages`, or at least `from`, `to`, `kind`,
             `body`, `outcome`, `reason` and `arrived`. For a row on one lifeline, the `agent_id`.
             The arrow of a message starts at the departure with the same `message`, if there is one.
+            A fault has its kind as `fault`, its `end`, and the `groups` of agents that it struck:
+            one for each side of a partition, and none if it struck the whole network.
         messages: The number of messages that it stands for.
     """
 
@@ -111,10 +129,22 @@ class Sequence(NamedTuple):
 
 
 def places_of(rows: list[Row]) -> dict[str, int]:
-    """Return the position of each agent, in order of appearance."""
+    """Return the position of each agent, in order of appearance; ``n1`` stands beside ``n2``."""
     names = [row.data[end] for row in rows if row.kind == "message" for end in ("from", "to")]
     names += [row.data["agent_id"] for row in rows if row.kind in {"down", "up", *_ON_LIFELINE}]
-    return {name: place for place, name in enumerate(dict.fromkeys(names))}
+    struck = [row.data["groups"] for row in rows if row.kind == "fault"]
+    names += [name for groups in struck if len(groups) == 1 for name in groups[0]]
+    sides = sorted((side for groups in struck if groups[1:] for side in groups), key=len)
+    names += [side[0] for side in sides if set(side).isdisjoint(names)]
+    for name in (name for side in sides for name in side):
+        if len(set(names)) < _MOST_BYSTANDERS:
+            names.append(name)
+
+    families: dict[str, list[str]] = defaultdict(list)
+    for name in dict.fromkeys(names):
+        families[re.sub(r"\d+", "0", name)].append(name)
+    ordered = (name for each in families.values() for name in sorted(each, key=natural_order))
+    return {name: place for place, name in enumerate(ordered)}
 
 
 def rounded(text: str) -> str:
@@ -151,6 +181,7 @@ class _Drawing:
         self.middle = (self.columns - 1) / 2
         self.width = max(self.columns, _LEAST_COLUMNS)
         self.texts: list[Label] = []
+        self.shapes: list[Guide] = []
         self.points: dict[str, list[tuple[Any, ...]]] = defaultdict(list)
 
     def chart(self, title: str, note: str) -> Chart:
@@ -164,8 +195,9 @@ class _Drawing:
                 text = f"↻ {row.text}" if row.kind == "fold" else shortened(row.text, 80)
                 self.texts.append(Label(text, Position(self.middle, y - 0.2), background=CREAM))
             elif row.kind == "verdict":
-                at = Position(self.middle, y - 0.1)
-                self.texts.append(Label(shortened(row.text, 80), at, WHITE, background=RED))
+                self._verdict(row, y)
+            elif row.kind == "fault":
+                self._fault(index)
             elif row.kind in _ON_LIFELINE:
                 self._mark(row, y - 0.2)
             elif row.kind in {"down", "up"}:
@@ -190,34 +222,19 @@ class _Drawing:
             notes=[note],
             panels=[Panel(lifelines, times)],
             marks=list(self._marks()),
-            guides=self.texts,
+            guides=[*self.shapes, *(replace(text, room=text.room or 1) for text in self.texts)],
             height=round(_MARGINS.top + _MARGINS.bottom + ROW_PIXELS * (self.bottom + 1)),
             width=90 * len(self.places) + 100 if is_crowded else None,
-            least_width=self._least_width(),
+            least_width=_NARROWEST_COLUMN * self.columns,
             margins=_MARGINS,
         )
 
-    def _least_width(self) -> int:
-        """Return the pixels that keep the names apart and every text inside.
-
-        A text of 150 pixels that starts at the middle lifeline has half of the width, so it needs
-        a diagram of 300 pixels.
-        """
-        widths = [0.0]
-        for text in self.texts:
-            left = (cast("float", text.at.x) + 0.5) / self.width
-            rooms = {"left": 1 - left, "right": left, "center": 2 * min(left, 1 - left)}
-            widths.append((text_width(text.text) + abs(text.at.right)) / rooms[text.side])
-        names = [text_width(self._short(name)) for name in self.places]
-        for_names = max(names, default=0) * self.width
-        return round(max(min(max(widths), _MOST_FOR_TEXTS), for_names))
-
-    def _short(self, name: str) -> str:
-        return shortened(name, max(11, 110 // self.columns))
-
     def _names(self, y: float) -> None:
-        for name, x in self.places.items():
-            label = Label(self._short(name), Position(x, y), WHITE, background=BLACK)
+        labels = short_labels(self.places)
+        names = [shortened(labels.get(name, name)) for name in self.places]
+        texts = numbered(fitted(names, max(11, 100 // self.columns)))
+        for (name, x), text in zip(self.places.items(), texts, strict=True):
+            label = Label(text, Position(x, y), WHITE, background=BLACK, room=0.96 / self.width)
             self.texts.append(replace(label, tooltip=shortened(name, 120)))
 
     def _arrow(self, row: Row, y: float) -> None:
@@ -244,23 +261,67 @@ class _Drawing:
     def _caption(self, text: str, row: Row, ends: tuple[float, float], y: float) -> None:
         # A text that is longer than its arrow extends towards the middle of the figure.
         side: Side
-        at, side = Position(min(ends), y, right=18, up=10), "left"
+        at, side = Position(min(ends), y, right=18, up=2), "left"
         if sum(ends) / 2 > self.middle:
-            at, side = Position(max(ends), y, right=-18, up=10), "right"
-        label = Label(text, at, side=side, background=_BEHIND_TEXT, tooltip=_tooltip(row))
-        self.texts.append(label)
+            at, side = Position(max(ends), y, right=-18, up=2), "right"
+        label = Label(text, at, side=side, edge="bottom", background=_BEHIND_TEXT)
+        self.texts.append(replace(label, tooltip=_tooltip(row)))
 
     def _mark(self, row: Row, y: float) -> None:
         _, colour, symbol = _ON_LIFELINE[row.kind]
         x, tooltip = self.places[row.data["agent_id"]], shortened(row.text, 200)
         self.points[row.kind].append((x, y, tooltip, symbol, 9))
-        side: Side
-        at, side = Position(x, y, right=10), "left"
+        label = self._beside(x, y, shortened(row.text, 70))
+        self.texts.append(replace(label, colour=colour, background=_BEHIND_TEXT, tooltip=tooltip))
+
+    def _beside(self, x: float, y: float, text: str) -> Label:
+        """Return a label on that side of a lifeline which has more room."""
         if x > self.middle:
-            at, side = Position(x, y, right=-10), "right"
-        text = shortened(row.text, 70)
-        label = Label(text, at, colour, side=side, background=_BEHIND_TEXT, tooltip=tooltip)
-        self.texts.append(label)
+            return Label(text, Position(x, y, right=-10), side="right")
+        return Label(text, Position(x, y, right=10), side="left")
+
+    def _verdict(self, row: Row, y: float) -> None:
+        self.shapes.append(Rule(Position(-0.5, y), Position(self.width - 0.5, y), RED, width=1.5))
+        at = Position(self.middle, y)
+        self.texts.append(Label(shortened(row.text, 80), at, WHITE, background=RED))
+
+    def _fault(self, index: int) -> None:
+        """Draw a fault from its row to the last one before its end, on the lifelines it struck."""
+        row, y = self.rows[index], self.heights[index] - 0.2
+        kind, end = row.data["fault"], round(row.data["end"], 9)
+        # A fault ends before anything else that is due at the same instant.
+        over = (at for at in range(index + 1, len(self.rows)) if self.times[at] >= end)
+        bottom = self.heights[next(over, len(self.rows)) - 1] + 0.25
+        groups = [
+            [self.places[name] for name in group if name in self.places]
+            for group in row.data["groups"]
+        ]
+        tooltip = shortened(f"{row.text}, from {_time_text(row.time)}", 200)
+        text, colour = shortened(row.text, 70), GREY
+        if not groups:
+            self._shade(range(self.columns), (y - 0.45, bottom), BAND, colour)
+        elif kind == "partition" and (groups[1:] or len(groups[0]) == 1):
+            colour = _SIDE_COLOURS[0]
+            for side, tint in zip(groups, cycle(_SIDE_COLOURS)):
+                self._shade(side, (y - 0.45, bottom), translucent(tint, 0.14), tint)
+        else:
+            bar = {"pause": "paused", "crash": "down"}.get(kind, "fault")
+            colour = _BARS[bar][0]
+            for x in groups[0]:
+                self._line(bar, [(x, y), (x, bottom)], tooltip)
+        label = Label(text, Position(self.middle, y))
+        if groups:
+            label = self._beside(groups[0][0], y, text)
+        self.texts.append(replace(label, background=WHITE, outline=colour, tooltip=tooltip))
+
+    def _shade(
+        self, places: Iterable[int], heights: tuple[float, float], colour: str, outline: str
+    ) -> None:
+        """Draw a box behind each run of neighbouring lifelines."""
+        for _, run in groupby(enumerate(sorted(places)), lambda each: each[1] - each[0]):
+            xs = [x for _, x in run]
+            corners = map(Position, (xs[0] - _SIDE_REACH, xs[-1] + _SIDE_REACH), heights)
+            self.shapes.append(Box(next(corners), next(corners), colour, outline=outline))
 
     def _work(self, index: int) -> None:
         """Draw the receiver's work on a message, down to the last row before its end."""
@@ -311,7 +372,8 @@ class _Drawing:
             marker = Marker(sizes, symbols)
             line = Line(kind.replace("_", " "), x, y, texts=tooltips, shows_values=False)
             if kind in _BARS:
-                yield replace(line, colour=translucent(_BARS[kind], 0.5), width=11)
+                colour, width = _BARS[kind]
+                yield replace(line, colour=translucent(colour, 0.4), width=width)
             elif kind in _COLOURS:
                 yield replace(line, colour=_COLOURS[kind], marker=marker)
             else:

@@ -10,7 +10,7 @@ from foundation_lab.charts.shapes.sequence import Row, Sequence
 from foundation_lab.experiments.explain.history import Act
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator
+    from collections.abc import Collection, Iterator, Mapping
 
     from foundation_lab.experiments.explain.wording import Line
 
@@ -18,9 +18,17 @@ _ROW_CHARACTERS: Final = 32
 """Two short changes, and about what fits beside a lifeline on a phone."""
 
 
-def diagram_of(lines: Iterable[Line], title: str, note: str) -> Sequence:
+def diagram_of(
+    lines: Collection[Line], labels: Mapping[str, str], title: str, note: str
+) -> Sequence:
     """Return the diagram, in which an arrow ends where its message was handled or lost."""
-    rows = [row for line in lines for row in _rows_of(line)]
+    crashes = {(line.agent, line.time) for line in lines if line.act is Act.CRASHES}
+    rows: list[Row] = []
+    for line in lines:
+        if line.fault is None:
+            rows += _rows_of(line)
+        elif line.fault.kind != "crash" or (line.agent, line.time) not in crashes:
+            rows.append(line.fault.row(labels))  # otherwise the agent's own rows show its outage
     return Sequence(rows, shortened(title, 100), shortened(note, 140))
 
 
@@ -32,8 +40,6 @@ def _rows_of(line: Line) -> Iterator[Row]:
         route = {"from": line.sender, "to": line.agent, "sent": line.sent, "arrived": None}
         fate = {"outcome": _outcome_of(line), "reason": line.reason, "body": None}
         yield Row("message", time, line.text, route | fate | {"message": line.message}, messages=1)
-    elif line.act is Act.FAULT:
-        yield Row("note", time, f"{line.agent}: {line.text}")
     elif line.act is Act.CRASHES:
         yield Row("down", time, line.event, own)
         yield from (Row("state", time, part, own) for part in _wrapped(line.text))

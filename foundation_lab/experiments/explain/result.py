@@ -8,22 +8,31 @@ from typing import TYPE_CHECKING, Final
 
 import polars as pl
 
+from foundation_lab.analytics.traces.fault_rows import Strike
 from foundation_lab.charts.drawing.canvas import empty_chart
+from foundation_lab.charts.drawing.labels import short_labels
+from foundation_lab.charts.drawing.texts import shortened
 from foundation_lab.documents.blocks import Figure, KeyFigure, Listing
 from foundation_lab.documents.card import Card
 from foundation_lab.documents.result import Result
 from foundation_lab.documents.table import Column, Table
 from foundation_lab.experiments.display import named
 from foundation_lab.experiments.explain.diagram import diagram_of
-from foundation_lab.experiments.fault_sweep.cells import place_of
 from foundation_lab.experiments.fault_sweep.script import Script
+from foundation_lab.faults.injection import groups_of
 from foundation_lab.prose import code, plain
 from foundation_lab.recording.fault_names import noun_of_fault
-from foundation_lab.units.formatting import count_text, duration_text, joined, printable
+from foundation_lab.units.formatting import (
+    count_text,
+    duration_text,
+    joined,
+    natural_order,
+    printable,
+)
 from foundation_lab.units.values import TEXT
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Sequence
+    from collections.abc import Callable, Iterator, Mapping, Sequence
 
     from foundation_lab.charts.drawing.chart import Chart
     from foundation_lab.charts.shapes.sequence import Sequence as Diagram
@@ -115,16 +124,10 @@ class Explanation(Result):
     def _card(self) -> Card:
         if self._problem is None:
             return Card(f"{self._what_happened}.", findings=_SCOPE, context=self._context)
-        times = [line.time for line in self._lines]
-        columns = [
-            Column("time", times, "s", is_displayed=False),
-            Column("at", [f"{time:,.3f}" for time in times], TEXT, label="time (s)"),
-            *(Column(name, self.frame[name], TEXT) for name in ("agent", "event", "detail")),
-        ]
         others = joined([*map(code, self._others)]) if self._others else ""
         return Card(
             self._verdict(self._problem),
-            Table(columns, title="Steps"),
+            self._steps(),
             footer=["the steps of an explanation are only the nearest causes"],
             cautions=self._doubts,
             details=[others and f"the run also broke {others}"],
@@ -132,12 +135,33 @@ class Explanation(Result):
             figures=list(self._figures(self._problem)),
         )
 
+    @cached_property
+    def _labels(self) -> dict[str, str]:
+        """A short label for each long name."""
+        return short_labels(name for line in self._lines for name in line.names)
+
+    def _steps(self) -> Table:
+        """Return `frame` with short names, and a note with the full ones."""
+        times = [line.time for line in self._lines]
+        shown = [line.labelled(self._labels) for line in self._lines]
+        columns = [
+            Column("time", times, "s", is_displayed=False),
+            Column("at", [f"{time:,.3f}" for time in times], TEXT, label="time (s)"),
+            *(
+                Column(name, [getattr(line, name) for line in shown], TEXT)
+                for name in ("agent", "event", "detail")
+            ),
+        ]
+        names = sorted(self._labels, key=natural_order)
+        full = ", ".join(f"{code(self._labels[name])} is {code(name)}" for name in names)
+        return Table(columns, title="Steps", notes=[full] if full else [])
+
     def _verdict(self, problem: Problem) -> str:
         """Name the faults as the cause if reruns have shown that each of them is needed."""
         faults, total = self.faults or [], self._fault_count
         if not (faults and self._needed and self._needed.is_minimal) or faults[_MOST_NAMED:]:
             return f"{self._what_happened}{self._blame}."
-        names, ending = joined(list(map(_name_of, faults))), "" if faults[1:] else "s"
+        names, ending = joined(_names_of(faults, self._labels)), "" if faults[1:] else "s"
         if len(faults) < total:  # without the others, it may happen at another time
             return f"{self._what_happened}. Of {total:,} faults, {names} suffice{ending}."
         which = "any one of them" if faults[1:] else f"the {noun_of_fault(faults[0].kind)}"
@@ -145,7 +169,7 @@ class Explanation(Result):
         if problem.kind == "exception":
             effect = f"make{ending} the model raise {rule} at {time}"
             return f"{names} {effect}. Without {which}, it does not."
-        if _is_of_rule(problem):
+        if self._has_moment(problem):
             return f"{names} break{ending} {rule} at {time}. Without {which}, it holds."
         return f"{self._what_happened}. It takes {names}."
 
@@ -167,9 +191,15 @@ class Explanation(Result):
             return "There is nothing to explain: no monitor reported a violation"
         if problem.kind == "exception":
             return f"The model raised {code(problem.rule)} at {_moment(problem.time)}"
-        if _is_of_rule(problem):
+        if self._has_moment(problem):
             return f"{code(problem.rule)} is violated at {_moment(problem.time)}"
         return problem.text.removesuffix(".")
+
+    def _has_moment(self, problem: Problem) -> bool:
+        """Return whether a rule broke at a known time. Other problems have only their own text."""
+        times = (each.time for each in self._facts.defects if each.rule == problem.rule)
+        is_timed = bool(problem.events) or next(times, None) is not None
+        return problem.kind == "violation" and is_timed
 
     @property
     def _blame(self) -> str:
@@ -186,7 +216,15 @@ class Explanation(Result):
 
     def _diagram(self) -> Diagram:
         note = self._blame.removeprefix(", which ").removeprefix(", and ")
-        return diagram_of(self._lines, plain(self._what_happened), note)
+        return diagram_of(self._lines, self._labels, self._heading, note)
+
+    @property
+    def _heading(self) -> str:
+        """The title of a picture, where only quotation marks can set a rule's name apart."""
+        problem = self._problem
+        if problem is None or not self._has_moment(problem):
+            return plain(self._what_happened)
+        return f"Violation of “{shortened(problem.rule)}” at {_moment(problem.time)}"
 
     def _chart(self) -> Chart:
         if not self._lines:
@@ -199,15 +237,23 @@ class Explanation(Result):
         return self._card.blocks(diagram, Listing(faults))
 
 
-def _name_of(fault: Fault) -> str:
-    """Return words such as "`db` pause at 2.2 s"."""
-    noun = "crashing" if fault.kind == "crash" else noun_of_fault(fault.kind)
-    target = place_of(fault)
-    return f"{code(target) if target else 'the'} {noun} at {duration_text(fault.start)}"
-
-
-def _is_of_rule(problem: Problem) -> bool:
-    return problem.text.startswith("The rule '")
+def _names_of(faults: Sequence[Fault], labels: Mapping[str, str]) -> list[str]:
+    """Return words such as "`db` pause at 2.2 s". Several partitions are only counted."""
+    splits = [fault for fault in faults if groups_of(fault)]
+    names = []
+    for fault in faults:
+        if not splits[1:] or fault not in splits:
+            noun = "crashing" if fault.kind == "crash" else noun_of_fault(fault.kind)
+            strike = Strike(fault.kind, fault.service, fault.parameters, fault.start, 0)
+            target = strike.place(labels)
+            names.append(
+                f"{code(target) if target else 'the'} {noun} at {duration_text(fault.start)}"
+            )
+        elif fault is splits[0]:
+            names.append(
+                f"{len(splits)} partitions from {duration_text(min(e.start for e in splits))} on"
+            )
+    return names
 
 
 def _frame_of(lines: Sequence[Line]) -> pl.DataFrame:

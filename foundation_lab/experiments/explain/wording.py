@@ -10,13 +10,14 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from pydantic_core import from_json
 
+from foundation_lab.analytics.traces.fault_rows import Strike
 from foundation_lab.experiments.arguments import inner_name, noted, secrets_in
 from foundation_lab.experiments.explain.fates import key_of
 from foundation_lab.experiments.explain.history import Act, Entry
 from foundation_lab.experiments.explain.state import ABSENT, Change
 from foundation_lab.telemetry.event import NAMESPACE
 from foundation_lab.telemetry.masking import without_known
-from foundation_lab.units.formatting import duration_text, first_few, printable
+from foundation_lab.units.formatting import first_few, printable
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -39,6 +40,7 @@ class Line(NamedTuple):
         is_culprit: Whether its event is one of those that break the rule.
         receiver: To whom a message is sent, in the row of its sending.
         message: The number of a message's first event, which its rows have in common.
+        fault: The fault that begins in it.
     """
 
     time: float
@@ -52,6 +54,7 @@ class Line(NamedTuple):
     is_culprit: bool = False
     receiver: str | None = None
     message: int | None = None
+    fault: Strike | None = None
 
     @property
     def detail(self) -> str:
@@ -60,6 +63,23 @@ class Line(NamedTuple):
             return f"{self.text} to {printable(self.receiver)}"
         sender = "" if self.sender is None else f" from {printable(self.sender)}"
         return self.text + sender + ("" if self.reason is None else f" ({self.reason})")
+
+    @property
+    def names(self) -> list[str]:
+        """The agents that it mentions."""
+        if self.fault is not None:
+            return [name for group in self.fault.groups for name in group]
+        return list(filter(None, [self.agent, self.sender, self.receiver]))
+
+    def labelled(self, labels: Mapping[str, str]) -> Line:
+        """Return it as a table shows it, with the `labels` of long names."""
+        if self.fault is not None:
+            return self._replace(agent=self.fault.place(labels))
+        return self._replace(
+            agent=labels.get(self.agent, self.agent),
+            sender=self.sender and labels.get(self.sender, self.sender),
+            receiver=self.receiver and labels.get(self.receiver, self.receiver),
+        )
 
 
 def lines_of(
@@ -82,7 +102,7 @@ def lines_of(
         redacted: Removes the model's secret arguments from a text.
     """
     entries = sorted((each for turn in chosen for each in turn.shown), key=lambda each: each.place)
-    entries = sorted([*entries, *_early_sendings(entries)], key=lambda each: each.place)
+    entries = sorted([*entries, *_early_sendings(entries, lengths)], key=lambda each: each.place)
     values = _Values(history, bodies)
     lines = []
     written: dict[tuple[str, Any], float] = {}  # where each place was last set
@@ -103,25 +123,35 @@ def _last_line(problem: Problem, lines: Sequence[Line]) -> Line:
     return Line(problem.time, culprits[-1], None, "violation", problem.rule)
 
 
-def _early_sendings(entries: Iterable[Entry]) -> Iterable[Entry]:
-    """Return the sending of each message that was overtaken, or outlasted a crash of its sender.
+def _early_sendings(entries: Iterable[Entry], lengths: Mapping[str, float]) -> Iterable[Entry]:
+    """Return the sending of each message that would mislead if it seemed to be sent just now.
 
-    Any other message has only the row of its arrival, where it seems to have been sent just now.
+    It was overtaken, or delayed by a fault that is over, or its sender has crashed or been paused
+    since. Any other message has only the row of its arrival.
     """
-    crashes: dict[str, float] = {}
+    halts: dict[str, float] = {}
+    delays: list[Strike] = []
     newest: dict[str, float] = {}  # when the newest message that each agent has got was sent
     sendings: dict[int, Entry] = {}
     for entry in entries:
-        if entry.act is Act.CRASHES:
-            crashes[entry.agent] = entry.place
+        kind = entry.record["kind"] if entry.record and entry.act is Act.FAULT else None
+        if entry.act is Act.CRASHES or kind == "pause":
+            halts[entry.agent] = entry.place
+        elif entry.record and kind == "latency":
+            delays.append(Strike.of(entry.record, lengths))
         if (sent := entry.sent) is None:
             continue
-        has_crashed = crashes.get(sent["from"], -1) > sent.sequence
+        has_halted = halts.get(sent["from"], -1) > sent.sequence
+        was_delayed = any(
+            each.start <= sent.time < each.end <= entry.time
+            and each.groups[0] in ([entry.agent], [sent["from"], entry.agent])
+            for each in delays
+        )
         is_overtaken = False
         if entry.act is Act.RECEIVES:
             newest[entry.agent] = max(newest.get(entry.agent, sent.time), sent.time)
             is_overtaken = newest[entry.agent] > sent.time
-        if has_crashed or is_overtaken:
+        if has_halted or was_delayed or is_overtaken:
             sending = Entry(sent.sequence, sent.time, sent["from"], Act.SENDS, sent, sent)
             sendings[sent.sequence] = sending
     return sendings.values()
@@ -154,9 +184,8 @@ def _line(
         event = "stops" if record["to"] == "stopped" else line.event
         return line._replace(event=event, text="; ".join(filter(None, [reason, losses])))
     if entry.act is Act.FAULT:
-        length = lengths.get(record["fault_id"])
-        lasting = f" for {duration_text(length)}" if length else ""
-        return line._replace(text=record["kind"].replace("_", " ") + lasting)
+        strike = Strike.of(record, lengths)
+        return line._replace(text=strike.text, fault=strike)
     if entry.act is Act.EMITS:
         fields = {name: value for name, value in record.fields.items() if value != entry.agent}
         name = record.name.removeprefix(f"{NAMESPACE}.")

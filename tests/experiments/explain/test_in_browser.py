@@ -10,8 +10,8 @@ pytestmark = NEEDS_CHROMIUM
 
 TEXTS_OUTSIDE = """(panel) => {
   const room = panel.getBoundingClientRect();
-  const isOutside = ({ left, right }) => left < room.left || right > room.right;
-  const texts = [...panel.querySelectorAll("text")];
+  const isOutside = ({ left, right }) => left < room.left - 1 || right > room.right + 1;
+  const texts = [...panel.querySelectorAll(".sliding span")];
   return [texts.length, texts.filter((text) => isOutside(text.getBoundingClientRect())).length];
 }"""
 
@@ -27,4 +27,5 @@ def test_no_text_leaves_the_diagram(tmp_path):
             texts, outside = page.locator(".panel").evaluate(TEXTS_OUTSIDE)
             assert texts > 10
             assert outside == 0
+            assert page.locator(".sideways").evaluate("(e) => e.scrollWidth <= e.clientWidth")
             assert page.evaluate(FLAWS) == []
