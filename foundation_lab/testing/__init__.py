@@ -4,6 +4,7 @@ Start with `expecting/expectations`.
 
 - `waiting`: runs a simulation until a condition holds.
 - `monitoring`: checks properties of a whole run.
+- `histories`: checks that what clients observe is linearizable.
 - `race_search`, `exploring`: search for race conditions, and vary the order of simultaneous steps.
 - `following`: tracks the application under test on a virtual or a real clock.
 - `vacuity`: warns about checks that could not have failed.

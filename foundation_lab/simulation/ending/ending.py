@@ -43,7 +43,7 @@ class Breach(NamedTuple):
     """The fields of a `Defect`, before secrets are removed from them.
 
     The `counterexample` continues the text. It is already masked, value by value, and the patterns
-    for free text would hide ``token=734`` too.
+    for free text would hide ``token=734`` too. A `kind` overrides that of the other breaches.
     """
 
     text: str
@@ -51,6 +51,7 @@ class Breach(NamedTuple):
     time: float | None = None
     events: tuple[int, ...] = ()
     counterexample: str = ""
+    kind: str = ""
 
 
 class Checker(Protocol):
@@ -306,7 +307,7 @@ def as_defects(kind: str, found: Iterable[str | Breach]) -> Iterator[Defect]:
         text = _as_line(breach.text).removesuffix(".") + "."
         if breach.counterexample:
             text += f"{COUNTEREXAMPLE}{breach.counterexample}."
-        yield Defect(kind, text, _as_line(breach.rule), breach.time, breach.events)
+        yield Defect(breach.kind or kind, text, _as_line(breach.rule), breach.time, breach.events)
 
 
 def _as_line(text: str) -> str:

@@ -12,12 +12,13 @@ if TYPE_CHECKING:
 
     from foundation_lab.simulation.engine import Simulation
     from foundation_lab.testing.expecting.block import Expectation
+    from foundation_lab.testing.histories.history import History
     from foundation_lab.testing.monitoring.machines import Verdict
     from foundation_lab.testing.monitoring.monitors import Monitor
 
 
 @contextmanager
-def collecting_monitors(sim: Simulation) -> Iterator[list[Monitor]]:
+def collecting_monitors(sim: Simulation) -> Iterator[list[Monitor | History]]:
     """Collect the monitors that are attached to a simulation during the block."""
     kept = _KEPT[sim] = []
     try:
@@ -31,13 +32,13 @@ def is_kept(sim: Simulation) -> bool:
     return sim in _KEPT
 
 
-def keep(sim: Simulation, monitor: Monitor) -> None:
+def keep(sim: Simulation, monitor: Monitor | History) -> None:
     """Add a monitor to the collection of its simulation, if there is one."""
     if sim in _KEPT:
         _KEPT[sim].append(monitor)
 
 
-_KEPT: WeakKeyDictionary[Simulation, list[Monitor]] = WeakKeyDictionary()
+_KEPT: WeakKeyDictionary[Simulation, list[Monitor | History]] = WeakKeyDictionary()
 
 
 # -- Attempts --------------------------------------------------------------------------------------

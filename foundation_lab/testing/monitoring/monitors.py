@@ -217,10 +217,11 @@ class Monitor:
                 if not machine.guard(subject, idle):
                     warn_of_stopped_threads(f"'{machine}'", self._sim, machine.absent())
 
-    def conclude(self) -> None:
+    def conclude(self, *, is_only_run: bool = False) -> None:
         """Detach at the end of a test, and check the verdicts that the test has not read.
 
-        A violation that the test has read was expected, so it is not raised again.
+        A violation that the test has read was expected, so it is not raised again. In the
+        test's only run, a `sometimes` whose event did not come gives a warning.
 
         Raises:
             AssertionError: A property does not hold, or the monitor received no events.
@@ -229,7 +230,12 @@ class Monitor:
         blind = self._last is None and not self._receives_events
         if read is not None and (blind or self._raised):
             self.detach()
-            return
+        else:
+            self._check_unread(read)
+        if is_only_run:
+            self._warn_of_unseen()
+
+    def _check_unread(self, read: list[Verdict] | None) -> None:
         try:
             verdicts = self.verdicts()
             self._judgement(_unread(verdicts, read)).check()
@@ -277,7 +283,7 @@ class Monitor:
             if one in unread and not one.holds and one.name not in cut_off
         ]
 
-    def warn_of_unseen(self) -> None:
+    def _warn_of_unseen(self) -> None:
         """Warn of a `sometimes` whose event did not come, in a test that has no other run."""
         for verdict in self._last or ():
             if verdict.must_be_hit and not verdict.hits:

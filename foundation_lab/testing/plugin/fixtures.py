@@ -24,6 +24,7 @@ if TYPE_CHECKING:
     from foundation_lab.simulation.component import Component
     from foundation_lab.simulation.engine import Simulation
     from foundation_lab.testing.clock_and_events import Clock, Events
+    from foundation_lab.testing.histories.history import History
     from foundation_lab.testing.monitoring.monitors import Monitor
     from foundation_lab.testing.plugin.repetitions import Bench
 
@@ -111,11 +112,12 @@ def _own_simulation(request: pytest.FixtureRequest, bench: Bench) -> Iterator[Si
         simulation.telemetry.seal()
 
 
-def _conclude(monitors: list[Monitor], request: pytest.FixtureRequest, bench: Bench) -> None:
+def _conclude(
+    monitors: list[Monitor | History], request: pytest.FixtureRequest, bench: Bench
+) -> None:
+    is_only_run = not bench.is_a_round and request.config.getoption("--lab-replay") is None
     for monitor in monitors:
-        monitor.conclude()
-        if not bench.is_a_round and request.config.getoption("--lab-replay") is None:
-            monitor.warn_of_unseen()
+        monitor.conclude(is_only_run=is_only_run)
 
 
 @contextmanager

@@ -1,0 +1,120 @@
+"""The FIFO queue, whose state leaves the order of overlapping enqueues open.
+
+A backlog with 30 pairs of overlapping enqueues has 2**30 possible orders. They share one state
+here: the set of the enqueues. An item can be dequeued unless another is certainly ahead of it,
+because that one's enqueue completed before its own began. This loses nothing: a queue's history is
+linearizable if no item is invented, repeated or overtaken, and the queue can have been empty
+whenever it said so (Henzinger, Sezgin and Vafeiadis, "Aspect-Oriented Linearizability Proofs").
+"""
+
+from __future__ import annotations
+
+import math
+from bisect import bisect_right, insort
+from operator import attrgetter
+from typing import TYPE_CHECKING, Any, Final
+
+from foundation_lab.testing.histories.models.model import IMPOSSIBLE, Model, Move, acknowledged
+from foundation_lab.testing.histories.operations import Call, Operation
+from foundation_lab.testing.histories.specifications import ANY, queue
+from foundation_lab.testing.histories.values import frozen
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Sequence
+
+    from foundation_lab.testing.histories.operations import Spare
+
+_Items = tuple[Operation, ...]
+
+_DEQUEUE: Final = Call("dequeue", None, "dequeue", "dequeue")
+_RANK: Final = attrgetter("rank")
+_HORIZON: Final = attrgetter("horizon")
+
+
+class Queue(Model):
+    """The state has the enqueues of the waiting items, in the order in which they completed."""
+
+    def __init__(self, initial: Any) -> None:
+        items = [] if initial is None else list(initial)
+        self.initial = tuple(
+            Operation(self.call("enqueue", item), index, index + 1, index - 1)
+            for index, item in enumerate(items, -len(items))
+        )
+
+    def call(self, name: str, argument: Any) -> Call:
+        """Check and copy what a client asks for."""
+        queue(None, name)  # raises if the name is unknown
+        if name == "dequeue":
+            return _DEQUEUE
+        if argument is None:
+            raise ValueError(
+                "Cannot enqueue None, which is the result of 'dequeue' on an empty queue. Pass "
+                "the item, as in history.op(key, 'enqueue', item)."
+            )
+        item = frozen(argument)
+        return Call(name, item, (name, item), (name, item))
+
+    def step(self, state: _Items, call: Call) -> tuple[Any, Any]:
+        """Refuse, because the next state depends on when an operation ran."""
+        raise NotImplementedError
+
+    def observed(self, call: Call, result: Any) -> Any:
+        """Return what a client's result says."""
+        return frozen(result) if call is _DEQUEUE else acknowledged(result)
+
+    def is_read(self, operation: Operation) -> bool:
+        """Return whether an operation found the queue empty."""
+        return operation.result is None
+
+    def after(self, state: _Items, operation: Operation) -> Any:
+        """Return the state after a completed operation, or `IMPOSSIBLE`."""
+        if operation.result is ANY:
+            items = list(state)
+            insort(items, operation, key=_RANK)
+            return tuple(items)
+        if operation.result is None:
+            return IMPOSSIBLE if state else state
+        # Of equal items, the first to complete is ahead of the most others, so it should go.
+        for position, item in enumerate(state):
+            if item.call.argument == operation.result and not _ahead_of(item, state):
+                return state[:position] + state[position + 1 :]
+        return IMPOSSIBLE
+
+    def detours(
+        self, state: _Items, operations: Sequence[Operation], spare: Spare
+    ) -> Iterator[Move]:
+        """Yield the ways in which optional dequeues remove what is ahead of a dequeued item."""
+        dequeues = next(spare.labelled(_DEQUEUE.label), [])
+        for operation in operations:
+            if operation.result is None and 0 < len(state) <= len(dequeues):
+                yield Move(operation, (), spare.without(dequeues[: len(state)]).spent)
+            if operation.result is None or operation.result is ANY:
+                continue
+            fewest = math.inf
+            for position, item in enumerate(state):
+                if item.call.argument == operation.result:
+                    ahead = _ahead_of(item, state)
+                    if 0 < ahead < fewest and ahead <= len(dequeues):
+                        rest = state[ahead:position] + state[position + 1 :]
+                        yield Move(operation, rest, spare.without(dequeues[:ahead]).spent)
+                    if not (fewest := min(fewest, ahead)):
+                        break
+            for item, *_ in spare.labelled(("enqueue", operation.result)):
+                ahead = _ahead_of(item, state)
+                if ahead < fewest and ahead <= len(dequeues):
+                    spent = spare.without([item, *dequeues[:ahead]]).spent
+                    yield Move(operation, state[ahead:], spent)
+
+    def results(self, state: _Items, call: Call, spare: Spare) -> Iterator[Any]:  # noqa: ARG002
+        """Yield the results that a dequeue can have."""
+        dequeues = len(next(spare.labelled(_DEQUEUE.label), []))
+        if len(state) <= dequeues:
+            yield None
+        for item in (*state, *(members[0] for members in spare.kinds())):
+            if item.call is not _DEQUEUE and _ahead_of(item, state) <= dequeues:
+                yield item.call.argument
+
+
+def _ahead_of(item: Operation, state: _Items) -> int:
+    """Return the number of items that are certainly ahead of one. They lead the state."""
+    return bisect_right(state, item.index, key=_HORIZON)
