@@ -29,7 +29,14 @@ from foundation_lab.analytics.streams.account import Client
 from foundation_lab.analytics.streams.backlog import Backlog, is_backlog_in_queue
 from foundation_lab.prose import Note, code, of_stream
 from foundation_lab.recording.objectives import names
-from foundation_lab.recording.work.kinds import JOURNEYS, LEADERLESS, MESSAGES, REQUESTS, SESSIONS
+from foundation_lab.recording.work.kinds import (
+    JOURNEYS,
+    LEADERLESS,
+    MESSAGES,
+    OPERATIONS,
+    REQUESTS,
+    SESSIONS,
+)
 from foundation_lab.recording.work.leaderless import ELECTED
 from foundation_lab.telemetry.events import queue
 from foundation_lab.units.formatting import count_text, duration_text, number_text, share_text
@@ -276,6 +283,8 @@ def _parts_of(run: Outcome) -> Iterator[tuple[_Stream, Client]]:
     of_messages: tuple[str, ...] = ()
     for kind, work in run.kinds:
         of_main = ("",) if kind == run.work else ()
+        if kind == OPERATIONS and not of_main:  # they are attempts within the other work
+            continue
         if kind == MESSAGES:
             of_messages = (work.name, *of_main)
             # A queue that never delivers may have no metrics of its own, and shows only here.

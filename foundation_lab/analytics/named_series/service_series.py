@@ -29,7 +29,7 @@ from foundation_lab.recording.traces.failures import (
 from foundation_lab.recording.traces.self_times import measure_own_times
 from foundation_lab.recording.traces.trees import NO_ROW, find_parents, rows_of
 from foundation_lab.recording.unknown_outcomes import HAS_FAILED, have_failed
-from foundation_lab.recording.work.kinds import AGENT_MESSAGES, SESSIONS, work_of
+from foundation_lab.recording.work.kinds import AGENT_MESSAGES, are_messages_a_means, work_of
 from foundation_lab.telemetry.events import backend, custom_service, event_loop, rate_limiter
 from foundation_lab.telemetry.pattern import StoredName
 from foundation_lab.telemetry.resource_facts import CUSTOM_SERVICE, HOLDING
@@ -105,7 +105,7 @@ def series_of_services(recording: Events, grid: Grid, most: int) -> Services:
 def _of_network(recording: Events, grid: Grid) -> Iterator[Measured]:
     """Yield the series of the messages of agents, if they serve sessions and are no streams."""
     work = {work.kind.name: work for work in work_of(recording)}
-    if not {SESSIONS.name, AGENT_MESSAGES.name} <= work.keys():
+    if AGENT_MESSAGES.name not in work or not are_messages_a_means(work):
         return
     messages, name = work[AGENT_MESSAGES.name].ended, AGENT_MESSAGES.plural
     sent = messages["start"].to_numpy()

@@ -76,6 +76,7 @@ from foundation_lab.recording.work.kinds import (
     SESSIONS,
     Kind,
     Work,
+    are_messages_a_means,
     has_clients,
     has_entities,
     obstacle_to_derived_work,
@@ -266,7 +267,7 @@ def _kinds(run: Recording | Aggregates) -> tuple[list[_KindOfWork], list[str]]:
     first = [] if main is None else [main]
     # Resources have figures of their own, and sessions tell what became of their messages.
     left_out = {kind.name for kind in (REQUESTS, *OF_SIMPY_MODELS, *(work.kind for work in first))}
-    left_out |= {AGENT_MESSAGES.name} if SESSIONS.name in every else set()
+    left_out |= {AGENT_MESSAGES.name} if are_messages_a_means(every) else set()
     others = (each for name, each in every.items() if name not in left_out)
     return [_measured(work) for work in (*first, *others)], outermost_spans(run)
 

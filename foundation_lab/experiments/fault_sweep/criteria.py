@@ -29,7 +29,7 @@ from foundation_lab.prose import Note, code
 from foundation_lab.recording.objectives import names
 from foundation_lab.recording.objectives.declaring import Objective
 from foundation_lab.recording.schema import UNAWAITED_TASK
-from foundation_lab.recording.work.kinds import AGENT_MESSAGES, MESSAGES, SESSIONS
+from foundation_lab.recording.work.kinds import AGENT_MESSAGES, MESSAGES, OPERATIONS, SESSIONS
 from foundation_lab.telemetry.events import agent, fault, service, supervisor, workload
 from foundation_lab.units.formatting import share_text
 
@@ -208,12 +208,13 @@ def _hidden_waits(run: Outcome, limits: Sequence[Limit]) -> Iterator[Gap]:
 
 
 def _streams_of(run: Outcome) -> list[str]:
-    """Return the streams that had work. The messages of agents count only as the main work."""
+    """Return the streams that had work. Agent messages and operations count only as main work."""
     parts = {MESSAGES.name: run.consumers, SESSIONS.name: run.protocols}
     kinds = (
         work
         for kind, work in run.kinds
-        if not parts.get(kind.name) and (kind != AGENT_MESSAGES or kind == run.work)
+        if not parts.get(kind.name)
+        and (kind not in {AGENT_MESSAGES, OPERATIONS} or kind == run.work)
     )
     active = (each.name for each in (*run.clients, *run.consumers, *kinds) if each.started)
     return [*active, *run.protocols]

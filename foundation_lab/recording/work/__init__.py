@@ -4,6 +4,7 @@ Start with `kinds`, which lists the kinds of work in a recording and picks the m
 modules find the work items:
 
 - `rows`: a dataframe for each built-in kind of work.
+- `operations`: the operations of a `testing.History`.
 - `open_calls`: the unfinished requests of a model without clients.
 - `deliveries`: when messages waited for a consumer, in their queue or in a prefetch buffer.
 - `traced_messages`: messages in imported traces.

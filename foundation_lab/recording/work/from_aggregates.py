@@ -1,8 +1,8 @@
 """Finds the work in a run that kept only aggregates, without using dataframes.
 
 Aggregates do not record which calls are outermost, or when an agent's message was sent. The work
-that they can show is therefore limited to client requests, sessions, model calls, queue messages
-and custom events.
+that they can show is therefore limited to client requests, sessions, model calls, queue messages,
+operations and custom events.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ from foundation_lab.recording.time_units import has_own_clock
 from foundation_lab.recording.work import custom_events, final_states, kinds, overdue
 from foundation_lab.telemetry.context import OUTCOME_OF_EXCEPTION
 from foundation_lab.telemetry.event import catalogue
-from foundation_lab.telemetry.events import coordination, model, queue, request, server
+from foundation_lab.telemetry.events import coordination, history, model, queue, request, server
 from foundation_lab.telemetry.pattern import StoredName
 from foundation_lab.units.model_time import SECONDS_IN
 
@@ -54,6 +54,7 @@ class Trail(NamedTuple):
         duration: The field of the end events that contains the seconds since the start.
         group: The field that names the client or queue, or ``None`` if there is only one group.
         has_outcomes: Whether the `outcome` field says how an item ended.
+        outcome: The name of that field.
     """
 
     kind: str
@@ -63,6 +64,7 @@ class Trail(NamedTuple):
     duration: str = "duration"
     group: str | None = None
     has_outcomes: bool = False
+    outcome: str = "outcome"
 
     @property
     def ends(self) -> tuple[str, ...]:
@@ -80,7 +82,7 @@ class Trail(NamedTuple):
             return Failure(_OUTCOMES.get(cause, "error"), error)
         if not self.has_outcomes:
             return None
-        outcome = str(end.get("outcome", "ok"))
+        outcome = str(end.get(self.outcome, "ok"))
         if self.kind in {*kinds.KINDS, JOBS.kind}:
             return None if outcome == "ok" else Failure(outcome, error)
         if error := str(end.get("error") or ""):
@@ -122,6 +124,13 @@ SESSIONS: Final = Trail(
     _names(coordination.Started, coordination.PeerStarted),
     _names(coordination.Completed, coordination.PeerCompleted),
     _names(coordination.Failed, coordination.PeerFailed),
+)
+OPERATIONS: Final = Trail(
+    kinds.OPERATIONS.name,
+    _names(history.Invoked),
+    _names(history.Returned),
+    has_outcomes=True,
+    outcome="status",
 )
 JOBS: Final = Trail(
     "jobs", _names(server.Called), _names(server.Finished), group="service_id", has_outcomes=True
@@ -219,7 +228,8 @@ def counted_requests(run: Aggregates) -> dict[str, CountedWork]:
 def counted_work(run: Aggregates) -> list[CountedWork]:
     """Return each kind of work but requests, in the order of `kinds.work_of`."""
     messages = counted_messages(run) if queue.Published.event_name in run.counts else None
-    return [*filter(None, [_sessions(run), _model_calls(run), messages]), *_own_events(run)]
+    first = _sessions(run), _model_calls(run), messages
+    return list(filter(None, [*first, *_own_events(run), _operations(run)]))
 
 
 def counted_messages(run: Aggregates, name: str | None = None) -> CountedWork:
@@ -249,14 +259,14 @@ def trails_with_open_work(counts: Mapping[str, int]) -> list[Trail]:
     def count(events: Sequence[str]) -> int:
         return sum(counts.get(name, 0) for name in events)
 
-    trails = [REQUESTS, SESSIONS, MESSAGES, *spans]
+    trails = [REQUESTS, SESSIONS, MESSAGES, OPERATIONS, *spans]
     return [trail for trail in trails if count(trail.starts) > count(trail.ends)]
 
 
 def trail_of(kind: str) -> Trail:
     """Return the trail of a built-in kind of work, or else that of the span with this name."""
-    built_in = {each.kind: each for each in (REQUESTS, SESSIONS, MESSAGES, JOBS, AGENT_MESSAGES)}
-    return built_in.get(kind) or _trail_of_span(kind)
+    built_in = REQUESTS, SESSIONS, MESSAGES, OPERATIONS, JOBS, AGENT_MESSAGES
+    return {each.kind: each for each in built_in}.get(kind) or _trail_of_span(kind)
 
 
 def outcome_words(run: Aggregates | Events, trail: Trail) -> list[str]:
@@ -490,6 +500,16 @@ def _model_calls(run: Aggregates) -> CountedWork | None:
         return None
     count, ok = _count(calls), _labels(calls, "outcome")["ok"]
     return CountedWork(kinds.MODEL_CALLS, count, count, ok, _times(calls) if ok == count else [])
+
+
+def _operations(run: Aggregates) -> CountedWork | None:
+    started, ended = _count(_groups(run, history.Invoked)), _groups(run, history.Returned)
+    if not started:
+        return None
+    count, ok = _count(ended), _labels(ended, "status")["ok"]
+    durations = _times(ended) + _late_durations(run.facts, OPERATIONS.kind) if ok == count else []
+    counted = CountedWork(kinds.OPERATIONS, started, count, ok, durations)
+    return _with_open_work(counted, run, OPERATIONS)
 
 
 def _own_events(run: Aggregates) -> Iterator[CountedWork]:

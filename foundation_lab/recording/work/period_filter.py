@@ -43,6 +43,7 @@ _BY_OWN_START: Final = [
 _IDS: Final = {
     "foundation.queue.": "message_id",
     "foundation.mabeam.coordination.": "message_id",
+    "foundation.history.": "operation_id",
     simpy.ResourceChanged.event_name: "request",
 }
 """For each event name prefix, the field that the events of one work item share."""

@@ -5,11 +5,21 @@ Arguments and results are recorded as Python text, which is shortened and has it
 
 from __future__ import annotations
 
-from typing import Annotated, ClassVar
+from typing import Annotated, ClassVar, Final
 
 import msgspec
 
-from foundation_lab.telemetry.event import Event, Label, Labels, Metadata, OptionalLabel, Seconds
+from foundation_lab.telemetry.event import (
+    Event,
+    Label,
+    Labels,
+    Metadata,
+    OptionalLabel,
+    Outcome,
+    Seconds,
+)
+
+DEFAULT_NAME: Final = "linearizable"
 
 
 class OperationFields(msgspec.Struct, frozen=True, gc=False):
@@ -32,7 +42,8 @@ class Invoked(OperationFields, Event, frozen=True):
 class Returned(OperationFields, Event, frozen=True):
     """An operation ended as ok, as failed without effect, or with an unknown outcome.
 
-    `error` is the client's reason, or the class of its exception.
+    `status` is how it ended as a call, such as ``timeout``. `error` is the client's reason, or the
+    class of its exception.
     """
 
     event_name: ClassVar[str] = "foundation.history.returned"
@@ -40,7 +51,8 @@ class Returned(OperationFields, Event, frozen=True):
     result: OptionalLabel
     outcome: Annotated[str, Metadata(("ok", "failed", "unknown"))]
     duration: Seconds
-    error: OptionalLabel = None
+    status: Outcome
+    error: OptionalLabel
 
 
 class Violated(OperationFields, Event, frozen=True):

@@ -13,7 +13,7 @@ from foundation_lab.experiments.arguments import secrets_in
 from foundation_lab.simulation.ending.ending import Breach
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.simulation.invocation import error_name
-from foundation_lab.telemetry.events.history import Invoked, Returned, Violated
+from foundation_lab.telemetry.events.history import DEFAULT_NAME, Invoked, Returned, Violated
 from foundation_lab.telemetry.masking import shown_text, without_known
 from foundation_lab.telemetry.real_threads import EMITTING
 from foundation_lab.testing.expecting.failure_message import compose, describe_simulation
@@ -34,12 +34,13 @@ from foundation_lab.units.formatting import printable, truncated
 if TYPE_CHECKING:
     from collections.abc import Callable, Hashable, Iterator
 
+    import polars as pl
+
     from foundation_lab.testing.histories.checker import Verdict
     from foundation_lab.testing.histories.conflicts import Conflict
     from foundation_lab.testing.histories.models.model import Model, Specification
     from foundation_lab.testing.histories.operations import Operation
 
-_DEFAULT_NAME: Final = "linearizable"
 _MODELS: Final[dict[str, Callable[[Any], Model]]] = {
     "register": Register,
     "counter": Counter,
@@ -88,7 +89,7 @@ class History:
         specification: Specification | str = "register",
         initial: Any = None,
         *,
-        name: str = _DEFAULT_NAME,
+        name: str = DEFAULT_NAME,
         budget: int = 500_000,
     ) -> None:
         if not isinstance(sim, Simulation):
@@ -159,6 +160,11 @@ class History:
             raise self._broken
         return "linearizable" if self._undecided is None else "undecided"
 
+    @property
+    def frame(self) -> pl.DataFrame:
+        """The operations so far, one per row; see `Recording.operations`."""
+        return self._sim.recording.operations.filter(history=self.name)
+
     def check(self) -> None:
         """Check that the operations so far are linearizable.
 
@@ -211,6 +217,8 @@ class History:
     def _judge(self, op: Op, outcome: str) -> None:
         """Pass the end of an operation to the checker of its key."""
         checker, operation = op._key.checker, op._operation
+        if self._sim._ending.is_drained:  # the run has ended, and only its open work is followed
+            return
         self._completed += outcome == "ok"
         if self._violation or self._broken or checker.verdict != "linearizable":
             return
@@ -334,12 +342,8 @@ class Op:
         return self
 
     def __exit__(self, _kind: object, error: BaseException | None, _traceback: object) -> None:
-        if self._ending is not None:
-            return
-        if error is None:
-            self._end("ok", None)
-        else:
-            self._end("unknown", error_name(error))
+        if self._ending is None:
+            self._end("ok" if error is None else "unknown", error)
 
     def __str__(self) -> str:
         if not self._events:
@@ -363,17 +367,20 @@ class Op:
                 "'with history.op(...) as op:', and catch the exception there."
             )
         if self._ending is None:
-            is_error = isinstance(reason, BaseException)
-            self._end(outcome, error_name(reason) if is_error else _label(reason))  # type: ignore[arg-type]
+            self._end(outcome, reason)
 
-    def _end(self, outcome: str, error: str | None) -> None:
-        history, result = self._history, None
-        if outcome == "ok" and self._result is not _UNSET:
+    def _end(self, outcome: str, reason: object) -> None:
+        history, result, status, error = self._history, None, "ok", None
+        if isinstance(reason, BaseException):
+            status, error = history._sim.outcome_of(reason), error_name(reason)
+        elif outcome != "ok":
+            status, error = "error", _label(reason)
+        elif self._result is not _UNSET:
             result = value_text(self._key.value, self._result)
         with EMITTING:
             now = now_in_test(history._sim)
             self._ending = outcome, result, now
-            fields = (*self._fields, result, outcome, now - self._began, error)
+            fields = (*self._fields, result, outcome, now - self._began, status, error)
             self._events += (history._emit_returned(*fields),)
             history._judge(self, outcome)
 
@@ -399,7 +406,7 @@ class _Shared:
         """Return the name for a new history."""
         if not isinstance(name, str) or not name.strip():
             raise ValueError(f"name={name!r} is invalid. Expected the name of the rule.")
-        if name in self.names and name != _DEFAULT_NAME:
+        if name in self.names and name != DEFAULT_NAME:
             raise ValueError(
                 f"A history named {name!r} already exists in this simulation. Use a different name."
             )
