@@ -2,17 +2,30 @@
  * `Slots.claim` and `Slots.release`. */
 #include "core.h"
 
-enum { CLASS, PENDING };
+enum { CLASS, PENDING, INHERITED_BY_WORK_OF };
 
 /* -- Simulation.process ---------------------------------------------------------------------- */
+
+/* Return the context of a new process: its starter's, unless that has an owner or a hold. */
+static PyObject *context_from(PyObject *const *constants, PyObject *starter)
+{
+    PyObject *context = get(starter, N__context);
+    int is_plain = context ? attribute_is(context, N_owner, Py_None) : -1;
+    if (is_plain > 0)
+        is_plain = attribute_is(context, N_hold, Py_None);
+    if (LIKELY(is_plain > 0))
+        return context;
+    Py_XDECREF(context);
+    return is_plain < 0 ? NULL : PyObject_CallOneArg(constants[INHERITED_BY_WORK_OF], starter);
+}
 
 static PyObject *start(PyObject *const *constants, PyObject *env, PyObject *starter,
                        PyObject *generator, PyObject *name, PyObject *daemon)
 {
     PyObject *process = new_instance(constants[CLASS]);
     PyObject *context = NULL, *cause = NULL, *living = NULL;
-    if (!process || !(context = get(starter, N__context)) || !(cause = get(starter, N_cause))
-        || !(living = get(env, N__living))
+    if (!process || !(context = context_from(constants, starter))
+        || !(cause = get(starter, N_cause)) || !(living = get(env, N__living))
         || set(process, N_env, env)
         || set(process, N__generator, generator)
         || set(process, N__name, name)
@@ -69,7 +82,11 @@ static PyObject *process(PyObject *self, PyObject *const *args, size_t flags, Py
     return result;
 }
 
-const Definition process_definition = {"process", process, {"Process", "PENDING"}};
+const Definition process_definition = {
+    "process",
+    process,
+    {"Process", "PENDING", "inherited_by_work_of"},
+};
 
 /* -- Environment.timeout --------------------------------------------------------------------- */
 

@@ -8,7 +8,7 @@ enum { PROCESS, EMPTY_SCHEDULE, PROCESS_EVENT, CALL_WAITER, NEARBY, UNKNOWN };
 /* The local variables of the Python function. */
 typedef struct {
     PyObject *const *constants;
-    PyObject *env, *later, *ready, *urgent, *sequence, *queue, *living;
+    PyObject *env, *later, *ready, *urgent, *sequence, *queue, *living, *holds;
     int skips_ends;
 } Loop;
 
@@ -103,11 +103,24 @@ static int end(const Loop *loop, PyObject *process, PyObject *value)
     return loop->skips_ends && Py_REFCNT(process) <= 2 ? 0 : append(loop->ready, process);
 }
 
+/* holds and process._resume_if_held() */
+static inline int resume_if_held(const Loop *loop, PyObject *process)
+{
+    if (LIKELY(!PyDict_GET_SIZE(loop->holds)))
+        return 0;
+    PyObject *answer = PyObject_CallMethodNoArgs(process, names[N__resume_if_held]);
+    int is_held = answer ? PyObject_IsTrue(answer) : -1;
+    Py_XDECREF(answer);
+    return is_held;
+}
+
 /* Run a process until it waits or ends. */
 static int resume(const Loop *loop, PyObject *process, PyObject *value)
 {
     PyObject *result;
-    int status = -1;
+    int status = -1, is_held = resume_if_held(loop, process);
+    if (is_held)
+        return is_held < 0 ? -1 : 0;
     if (set(loop->env, N__active_proc, process))
         return -1;
     PySendResult outcome = send_to(process, value, &result);
@@ -280,15 +293,17 @@ static PyObject *process_events(PyObject *self, PyObject *const *args, size_t fl
     if (loop.skips_ends >= 0 && (loop.later = get(env, N__later))
         && (loop.ready = get(env, N__ready)) && (loop.urgent = get(env, N__urgent))
         && (loop.sequence = get(env, N__eid)) && (loop.queue = get(env, N__queue))
-        && (loop.living = get(env, N__living)))
-        result = PyList_CheckExact(loop.later) ? run(&loop, args[1])
-                                               : call_python(self, args, flags, keywords);
+        && (loop.living = get(env, N__living)) && (loop.holds = get(env, N__holds))) {
+        int is_usual = PyList_CheckExact(loop.later) && PyDict_CheckExact(loop.holds);
+        result = is_usual ? run(&loop, args[1]) : call_python(self, args, flags, keywords);
+    }
     Py_XDECREF(loop.later);
     Py_XDECREF(loop.ready);
     Py_XDECREF(loop.urgent);
     Py_XDECREF(loop.sequence);
     Py_XDECREF(loop.queue);
     Py_XDECREF(loop.living);
+    Py_XDECREF(loop.holds);
     return result;
 }
 

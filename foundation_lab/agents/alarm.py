@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from foundation_lab.agents.life_cycle import HELD
 from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.telemetry.context import Context
 
@@ -42,14 +41,8 @@ class Alarm(Timer):
         super().cancel()  # `Timer.cancel` would be the Python version, even with the compiled core
 
     def _ring(self) -> None:
-        self._life.timers.pop(self, None)
-        if self._agent.state in HELD:
-            self._agent._held.append(self._start)
-        else:
-            self._start()
-
-    def _start(self) -> None:
         agent, life, context = self._agent, self._life, self._context
+        life.timers.pop(self, None)
         work = agent._attempt(self._call, life)
         process = agent.sim.process(work, name=agent.agent_id, daemon=True)
         node = agent.node or context.node

@@ -15,6 +15,7 @@ import msgspec
 import simpy
 
 from foundation_lab.agents.awaited import Awaited, session_failure
+from foundation_lab.agents.handlers import is_handler_running
 from foundation_lab.agents.life_cycle import AVAILABLE, AgentState
 from foundation_lab.agents.network.message import Message
 from foundation_lab.agents.protocols.majority_vote import NoMajority
@@ -283,7 +284,7 @@ class Session(Awaited):
             return
         for agent_id in self.present:
             agent = self.coordinator.registry.find(agent_id)
-            if agent is not None and agent.state in AVAILABLE and agent._is_handler_running():
+            if agent is not None and agent.state in AVAILABLE and is_handler_running(agent):
                 raise RuntimeError(
                     f"Agent {agent_id!r} cannot wait for session {self.session_id!r} inside a "
                     "message handler, because the session is waiting for that agent. Remove the "

@@ -210,6 +210,8 @@ class SignalBus:
             else:
                 if agent is not None:
                     life = agent.adopt(self.sim.active_process)
+                    if life.hold.is_on:
+                        yield 0  # ends when the agent resumes
                 yield from invoke(lambda: receiver.handler(signal))
         except self.sim.failures as error:
             signal.failures[receiver.subscriber] = error_name(error)

@@ -25,6 +25,7 @@ if TYPE_CHECKING:
     from foundation_lab.simulation.engine import Simulation
     from foundation_lab.simulation.kernel.process import Process
     from foundation_lab.simulation.kernel.waiting import Wait
+    from foundation_lab.telemetry.context import Emitter
 
 
 Wrong = tuple[str, object, str]
@@ -219,6 +220,7 @@ class Injection:
         fault_id: The id of this occurrence.
         length: Seconds that the fault lasts.
         ended: Whether the fault has ended.
+        has_struck: Whether `strike_all` has found any work.
         incarnation: For a crash, the incarnation of the service that it killed.
     """
 
@@ -239,7 +241,7 @@ class Injection:
         self.stream = stream
         self.length = fault.length(planned)
         self.fault_id = sim.faults.occurrence_id(plan)
-        self.ended = False
+        self.ended = self.has_struck = False
         self.incarnation = 0
         self._since = sim.now
         self._sequence = -1
@@ -308,9 +310,10 @@ class Injection:
         requests: list[Process] = getattr(target, "requests", list)()
         return requests
 
-    def strike_all(self, requests: Iterable[Process] | None = None) -> None:
+    def strike_all(self, requests: Iterable[Emitter] | None = None) -> None:
         """Emit ``fault.struck`` as each of some processes; by default all with requests there."""
         service, kind = self.target.name, self.fault.kind
         for process in self.requests_at(self.target) if requests is None else requests:
+            self.has_struck = True
             fields = {"service": service, "fault_id": self.fault_id, "kind": kind}
             self.sim.telemetry.emit_as(process, events.fault.Struck, {}, fields)

@@ -163,6 +163,12 @@ class Impairments:
             each.strike()
         return self.slowdown
 
+    def strike_pauses(self) -> None:
+        """Emit an event for each pause that has not struck yet, because it now delays work."""
+        for each in self._active_faults(Pause):
+            if not each.has_struck:
+                each.strike_all([each.sim.telemetry.main])
+
     def wait_for_pauses(self) -> Generator[Any, Any, None]:
         """Wait until no pause is on (``yield from``)."""
         while paused := self._active_faults(Pause):

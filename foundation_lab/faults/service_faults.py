@@ -49,6 +49,8 @@ class Pause(Impairment, frozen=True, kw_only=True):
     A paused backend has 0 slots, and callers' timeouts keep running. The service is paused while
     any pause is active. A pause affects the machine, so it outlasts a crash and a restart.
 
+    A paused agent runs none of its code; see `Agent.pause`.
+
     Examples:
         >>> from foundation_lab import Backend, Pause, Simulation, Window, inject, request
         >>> sim = Simulation(seed=1)

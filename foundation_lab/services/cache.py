@@ -13,6 +13,7 @@ from foundation_lab.errors import DeadlinePassed, ServiceDown
 from foundation_lab.services.service import Service
 from foundation_lab.simulation.invocation import error_name, invoke
 from foundation_lab.simulation.kernel.process import Process
+from foundation_lab.simulation.kernel.service_calls import relay
 from foundation_lab.simulation.kernel.waiting import Wait
 from foundation_lab.simulation.open_work import stating_call
 from foundation_lab.telemetry import events
@@ -150,6 +151,7 @@ class Cache(Service):
     def clock(self, clock: NodeClock) -> None:
         self._clock = clock
 
+    @relay
     @stating_call("began")
     def call(  # noqa: C901, PLR0912, PLR0915  (another generator would slow down each miss)
         self, fn: Callable[[], Any], *, key: Hashable = _NO_KEY
@@ -311,6 +313,7 @@ class Cache(Service):
 
     # -- private -------------------------------------------------------------------------------
 
+    @relay
     def _join(
         self, load: Load, key: Hashable, process: Process
     ) -> Generator[Any, Any, tuple[bool, Any]]:

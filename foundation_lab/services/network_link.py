@@ -18,6 +18,7 @@ from foundation_lab.faults import (
 )
 from foundation_lab.services.service import CountingService
 from foundation_lab.simulation.invocation import invoke
+from foundation_lab.simulation.kernel.service_calls import entrance
 from foundation_lab.simulation.open_work import stating_call
 from foundation_lab.telemetry import events
 from foundation_lab.units.quantities import Duration, PositiveSeconds, Share, converts_arguments
@@ -98,6 +99,7 @@ class NetworkLink(CountingService):
         super().__init__(sim, name)
         self._delivers = sim.telemetry.emitting(events.network_link.Delivered)
 
+    @entrance
     @stating_call("_arrived")
     def call(self, fn: Callable[[], Any]) -> Generator[Any, Any, Any]:
         """Call `fn` at the far end of the link (``yield from``).

@@ -15,6 +15,7 @@ from foundation_lab.faults.impairments import OF_WHOLE_CALLS, SLOWING
 from foundation_lab.services.custom.methods import (
     USUAL_CALLS,
     Method,
+    declare_entrances,
     guarded,
     mentions,
     methods_of,
@@ -123,8 +124,10 @@ class Service:
     _call_guard: OpenCalls | None = None
 
     def __init_subclass__(cls, **options: Any) -> None:
-        """Make crashes and faults act on the calls of a user's class."""
+        """Declare where calls leave their caller, and make faults act on a user's class."""
         super().__init_subclass__(**options)
+        if not cls._runs_in_caller:
+            declare_entrances(cls)
         if is_built_in(cls):
             return
         cls._is_from_scratch = set(filter(is_built_in, cls.__mro__)) <= {Service, CountingService}

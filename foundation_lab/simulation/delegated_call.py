@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Generator
+from functools import partial
 from typing import Any
 
 from foundation_lab.simulation.kernel.withdrawal import withdraw
@@ -77,6 +78,14 @@ class DelegatedCall(Generator[Any, Any, Any]):
             self._work.close()
         else:
             self._run(self._work.close)
+
+    def bypassed(self, step: Callable[[], Any]) -> Callable[[], Any]:
+        """Prepare a step that resumes an inner generator of the work directly; see `Hold.advance`.
+
+        The work's later waits are unknown here, so none of them can be withdrawn.
+        """
+        self._last_wait = self._wait_before = step
+        return step if self._run is None else partial(self._run, step)
 
     def undo(self, result: Any) -> bool:
         """Release the result, as if the call had never been made.

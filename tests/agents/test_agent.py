@@ -91,7 +91,7 @@ def test_paused_agent_finishes_thinking_after_resuming() -> None:
     sim.call_at(0.5, agent.pause)
     sim.call_at(5.0, agent.resume)
     sim.run()
-    assert log == [(5.0, "hello")]
+    assert log == [(5.5, "hello")]
 
 
 def test_messages_to_a_suspended_agent_are_dropped() -> None:

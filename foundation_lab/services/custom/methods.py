@@ -1,8 +1,8 @@
-"""Finds the methods of a user's service that take calls, and wraps them."""
+"""Finds the methods of a service that take calls, and wraps those of a user's class."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Generator
+from collections.abc import Callable, Generator, Mapping
 from functools import partial, wraps
 from inspect import getattr_static, iscoroutinefunction, isfunction, isgeneratorfunction, unwrap
 from typing import Any, Final
@@ -10,6 +10,7 @@ from typing import Any, Final
 from foundation_lab._user_code.bytecode import with_inner_code
 from foundation_lab.simulation.invocation import invoke
 from foundation_lab.simulation.kernel.process import Process
+from foundation_lab.simulation.kernel.service_calls import entrance
 
 Method = Callable[..., Any]
 
@@ -32,6 +33,25 @@ def mentions(method: Method, attribute: str) -> bool:
     """Return whether the code of a method names an attribute."""
     code = getattr(unwrap(method), "__code__", method.__code__)
     return any(attribute in each.co_names for each in with_inner_code(code))
+
+
+def declare_entrances(cls: type) -> None:
+    """Declare that the public generators of a service run there, and not in their caller.
+
+    A call that is given a function, as that of a pool is, runs its caller's code, and is excepted.
+    """
+    for base in cls.__mro__:
+        for name, member in vars(base).items():
+            if isfunction(member) and not name.startswith("_"):
+                method = unwrap(member)
+                if isgeneratorfunction(method):
+                    code = method.__code__
+                    parameters = code.co_varnames[1 : code.co_argcount + code.co_kwonlyargcount]
+                    entrance(method, partial(_has_no_function, parameters))
+
+
+def _has_no_function(parameters: tuple[str, ...], variables: Mapping[str, Any]) -> bool:
+    return not any(callable(variables.get(name)) for name in parameters)
 
 
 def guarded(name: str, method: Method) -> Method:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Generator, Iterable, Iterator
+from collections.abc import Callable, Generator, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from functools import partial
 from types import GeneratorType
@@ -17,6 +17,7 @@ from foundation_lab.faults import Crash, Fault, Impairments, Outage
 from foundation_lab.faults.fault import Injection
 from foundation_lab.simulation.invocation import error_name, ignore_failure, waiting_for
 from foundation_lab.simulation.kernel.process import Process
+from foundation_lab.simulation.kernel.service_calls import entrance
 from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.simulation.kernel.withdrawal import withdraw
 from foundation_lab.simulation.open_work import CALLS, OpenItem, stating
@@ -48,6 +49,12 @@ class OpenCall(msgspec.Struct, eq=False):
     dropped: Dropped | None = None
     faults: list[Injection] = []
     has_drawn_error: bool = False
+
+
+def _is_given_no_function(variables: Mapping[str, Any]) -> bool:
+    """Return whether a call of `OpenCalls.serve` runs none of its caller's code."""
+    work = variables["work"]
+    return not any(map(callable, (*work.args[1:], *work.keywords.values())))
 
 
 class OpenCalls:
@@ -88,12 +95,13 @@ class OpenCalls:
         finally:
             del self.open[process]
 
+    @partial(entrance, when=_is_given_no_function)
     @stating(lambda own: OpenItem(CALLS, own["service"].name, float(own["began"])))
     def serve(  # noqa: C901, PLR0912  (not split: more generators would double the cost)
         self,
         process: Process,
         operation: str,
-        work: Callable[[], Any],
+        work: partial[Any],
         checks_up: bool,  # noqa: FBT001  (faster by position)
     ) -> Generator[Any, Any, Any]:
         """Take a call to the service, do its work, and bring back the answer (``yield from``).

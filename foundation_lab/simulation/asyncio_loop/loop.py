@@ -76,6 +76,7 @@ from foundation_lab.simulation.asyncio_loop.tasks import (
     line_of_task,
 )
 from foundation_lab.simulation.kernel.events import GONE, Event
+from foundation_lab.simulation.kernel.holds import hold_for
 from foundation_lab.simulation.kernel.run_loop import process_until_stopped
 from foundation_lab.simulation.kernel.waiting import Wait
 from foundation_lab.telemetry.masking import message_of
@@ -907,6 +908,12 @@ class VirtualLoop(_Loop):
         context = handle._context
         callback = handle._callback
         owner = getattr(callback, "__self__", None)
+        known = context.get(EMITTER)
+        emitter = owner.emitter if owner.__class__ is Task else known
+        if sim._holds and emitter is not None and (hold := hold_for(emitter._context)).is_on:
+            handle._waiter = self._due
+            hold.keep(handle, is_timer=handle.__class__ is TimerHandle)
+            return
         if sim._now != self._instant:
             self._instant = sim._now
             self._callbacks = 0
@@ -921,8 +928,6 @@ class VirtualLoop(_Loop):
         disturber = sim.disturber
         if disturber is not None:
             disturber.before_callback(self, handle)
-        known = context.get(EMITTER)
-        emitter = owner.emitter if owner.__class__ is Task else known
         if emitter is not None and emitter.loop is self:
             sim._active_proc = emitter
         try:

@@ -16,6 +16,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, Self
 
 from foundation_lab.simulation.component import returns
+from foundation_lab.simulation.kernel.holds import hold_for, inherited_by_work_of
 from foundation_lab.simulation.kernel.process import Process
 from foundation_lab.simulation.kernel.waiting import Blocked, describe_event
 from foundation_lab.simulation.kernel.withdrawal import requeue, withdraw
@@ -76,7 +77,7 @@ class TaskEmitter(weakref.ref[Any]):
             emitter._context = starter._context
         else:
             starter = loop.sim.telemetry.running
-            emitter._context = starter.context
+            emitter._context = inherited_by_work_of(starter)
         emitter.starter = weakref.ref(starter)
         emitter.is_call = False
         emitter.loop = loop
@@ -332,6 +333,12 @@ def calling_line() -> str:
 
 def describe_wait(task: Any) -> str:
     """Return a description of what a task waits for."""
+    if isinstance(task, Task) and (hold := hold_for(task.emitter.context)).is_on:
+        return hold.description
+    return _describe_awaited(task)
+
+
+def _describe_awaited(task: Any) -> str:
     future = task._fut_waiter
     event = getattr(future, "event", None)
     if event is not None:

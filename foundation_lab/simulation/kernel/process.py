@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import partial
 from numbers import Real
 from types import GeneratorType, TracebackType
 from typing import TYPE_CHECKING, Any, Final
@@ -12,6 +13,8 @@ from simpy.events import NORMAL, PENDING
 from foundation_lab._core import accelerated
 from foundation_lab.errors import SchedulingError
 from foundation_lab.simulation.kernel.events import GONE, Event, Initialize, Timeout
+from foundation_lab.simulation.kernel.holds import HeldStep, hold_for, inherited_by_work_of
+from foundation_lab.simulation.kernel.service_calls import is_at_a_service, open_call
 from foundation_lab.simulation.kernel.waiting import Call, FutureEnd
 from foundation_lab.telemetry.application.listeners import receiver
 from foundation_lab.telemetry.context import UNRECORDED
@@ -79,7 +82,7 @@ class Process(Event, simpy.Process):
         # The event that the process waits for; for a number of seconds, the rank of its entry.
         self._target: Any = STARTING
         self.origin = UNRECORDED
-        self._context: Context = starter.context
+        self._context: Context = inherited_by_work_of(starter)
         self.cause: int = starter.cause
         if daemon:
             self.daemon = True
@@ -194,7 +197,8 @@ class Process(Event, simpy.Process):
             raise RuntimeError(
                 f"Process {self.name!r} cannot throw an exception into itself. Use 'raise' instead."
             )
-        if self.env.active_process is None and not self._is_being_resumed:
+        is_held = hold_for(self._context).is_on
+        if self.env.active_process is None and not (self._is_being_resumed or is_held):
             self.deliver(error)
         else:
             ThrownError(self.env, error).schedule(self)
@@ -202,22 +206,31 @@ class Process(Event, simpy.Process):
     def deliver(self, error: BaseException, still_due: Callable[[], bool] | None = None) -> None:
         """Raise `error` in the process immediately; called from timers and callbacks of the engine.
 
+        A held process gets it when it continues, unless it waits in a call to a service: then the
+        exception comes from that service.
+
         Args:
             error: The exception.
             still_due: Returns whether to raise the error; called after `take_result`.
         """
         self.take_result()
-        if still_due is None or still_due():
+        hold = hold_for(self._context)
+        if hold.is_on and open_call(self) is None:
+            hold.defer(partial(self.deliver, error, still_due))
+        elif still_due is None or still_due():
             ThrownError(self.env, error).raise_in(self)
 
     def take_result(self) -> None:
         """Resume the process with the result of a task that has just ended, if it awaits one.
 
         The result takes precedence over any exception: the task can no longer be cancelled, and
-        what it was granted (a slot, a message) would be lost with its result.
+        what it was granted (a slot, a message) would be lost with its result. The same goes
+        for an item that the process was granted while it was held.
         """
         while (
-            self._value is PENDING and type(end := self._target) is FutureEnd and end.has_result()
+            self._value is PENDING
+            and type(end := self._target) in {FutureEnd, HeldStep}
+            and end.has_result()
         ):
             if end._waiter is self:
                 end._waiter = None
@@ -247,10 +260,18 @@ class Process(Event, simpy.Process):
                 target._waiter.remove(self._resume)
             if type(target) is ProcessTimeout and not target._waiter:
                 self.env.cancel(target)  # nothing else waits for it
-            elif type(target) is FutureEnd:
+            elif isinstance(target, FutureEnd | HeldStep):
                 target.abandon()
         elif isinstance(target, simpy.Event) and target.callbacks is not None:
             target.callbacks.remove(self._resume)
+
+    def _resume_if_held(self) -> bool:
+        """Take over a step from the run loop if the process is held; return whether it is."""
+        if not hold_for(self._context).is_on:
+            return False
+        target = self._target
+        self._resume(target if isinstance(target, Event) else _BEGIN)
+        return True
 
     def _resume(self, event: Any) -> None:
         """Resume the process with the outcome of `event`, and run it until it has to wait."""
@@ -258,8 +279,12 @@ class Process(Event, simpy.Process):
         while event is not None:
             env._active_proc = self
             try:
-                ok = event._ok
-                target = self._generator.send(event._value) if ok else self._raise(event)
+                if env._holds and (hold := hold_for(self._context)).is_on:
+                    target = hold.advance(self, event, None if event._ok else _taken(event))
+                elif event._ok:
+                    target = self._generator.send(event._value)
+                else:
+                    target = self._generator.throw(_taken(event))
             except StopIteration as stop:
                 self._value = stop.value
                 del env._living[self]
@@ -270,10 +295,6 @@ class Process(Event, simpy.Process):
                 break
             event = self._wait_for(target)
         env._active_proc = None
-
-    def _raise(self, event: Any) -> Any:
-        event._defused = True
-        return self._generator.throw(fresh(event))
 
     def _fail(self, error: BaseException) -> None:
         """End the process with an exception, without the engine's frame that caught it."""
@@ -364,7 +385,7 @@ def _traceback_of(generator: object) -> TracebackType | None:
 
 
 class _Begin:
-    """Stands for the event that a new process is resumed with."""
+    """Stands for the event that starts a process, or ends its wait for a number of seconds."""
 
     _ok = True
     _value = None
@@ -384,9 +405,14 @@ ProcessTimeout.__name__ = ProcessTimeout.__qualname__ = "Timeout"
 
 
 class ThrownError(Event):
-    """An exception that is about to be raised in a process."""
+    """An exception that is about to be raised in a process.
+
+    Attributes:
+        is_of_a_service: Whether it reaches the open call of a held process, as a preemption does.
+    """
 
     original = True
+    is_of_a_service = True
 
     def __init__(self, env: Any, error: BaseException) -> None:
         self.env = env
@@ -397,13 +423,19 @@ class ThrownError(Event):
 
     def schedule(self, process: Process) -> None:
         """Schedule the exception for the current instant, ahead of other events."""
+        self.is_of_a_service = bool(self.env._holds) and is_at_a_service(self.env._active_proc)
         self._waiter = lambda _event: self.raise_in(process)
         self.env._urgent.append(self)
 
     def raise_in(self, process: Process) -> None:
         """Raise the exception in the process, unless it has ended."""
         process.take_result()
-        if process._value is PENDING:
+        if process._value is not PENDING:
+            return
+        hold = hold_for(process._context)
+        if hold.is_on and not (self.is_of_a_service and open_call(process)):
+            hold.defer(partial(self.raise_in, process))
+        else:
             process._stop_waiting()
             process._resume(self)
 
@@ -435,6 +467,12 @@ def fresh(event: Any) -> BaseException:
     copy.__dict__.update(error.__dict__)
     copy.__cause__ = error
     return copy
+
+
+def _taken(event: Any) -> BaseException:
+    """Return the exception of a failed event for a process, which is then responsible for it."""
+    event._defused = True
+    return fresh(event)
 
 
 def _is_plain(cls: type[BaseException]) -> bool:

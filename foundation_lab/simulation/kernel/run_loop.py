@@ -172,7 +172,7 @@ def process_events(  # noqa: C901, PLR0912, PLR0915  (a call would double the co
     references has no waiters, and its end is skipped.
     """
     later, ready, urgent, sequence = env._later, env._ready, env._urgent, env._eid
-    queue, living, near = env._queue, env._living, NEAR
+    queue, living, holds, near = env._queue, env._living, env._holds, NEAR
     process: Any
     event: Any
     target: Any
@@ -222,6 +222,8 @@ def process_events(  # noqa: C901, PLR0912, PLR0915  (a call would double the co
                         call_waiter(env, process, event)
                         continue
                     value = event._value
+            if holds and process._resume_if_held():
+                continue
             env._active_proc = process
             try:
                 target = process._generator.send(value)

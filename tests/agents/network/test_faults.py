@@ -97,10 +97,10 @@ def test_a_pause_suspends_everything_that_the_agent_does() -> None:
     team = Team(behaviour=work)
     team.a.behaviour = lambda agent, message: agent.reply(message)
     inject(team.sim, team.b, Pause(), when=Window(start=0.6, duration=5))
-    inject(team.sim, team.b, Pause(), when=Window(start=6.25, duration=2))
+    inject(team.sim, team.b, Pause(), when=Window(start=5.75, duration=2))
     team.talk(0)
     team.run()
-    assert sent == pytest.approx([6.1, 8.25])
+    assert sent == pytest.approx([5.6, 7.75])
     assert team.b.state == "idle"
 
 
