@@ -22,6 +22,13 @@ _OF_MESSAGES: Final = "foundation.mabeam.coordination.message_"
 _SESSIONS_OF_MESSAGES_SINCE: Final = 4
 """Before this revision, the messages of an auction or an election had no `session_id`."""
 
+_FULL_PAUSES_SINCE: Final = 5
+_STATE_CHANGE: Final = "foundation.mabeam.agent.state_change"
+
+EARLIER_PAUSES: Final = (
+    "an earlier version made this recording, in which a paused agent could keep running"
+)
+
 _MOST_COUNTS: Final = 5
 """The number of events whose changed counts a note lists."""
 
@@ -125,14 +132,24 @@ def note_on(recorded: Events, fresh: Events, difference: Difference | None) -> s
     return note if of_versions is None else f"{note}; {of_versions}"
 
 
+def has_earlier_pauses(recording: Events) -> bool:
+    """Return whether a run paused an agent as versions up to 0.11.0 did, which no rerun repeats."""
+    if recording.facts.events_revision >= _FULL_PAUSES_SINCE:
+        return False
+    if _STATE_CHANGE not in recording.counts:
+        return False
+    return recording.frame(StoredName(_STATE_CHANGE))["to"].is_in(["paused", "suspended"]).any()
+
+
 def version_note(recorded: Events, fresh: Events, difference: Difference | None) -> str | None:
     """Return what a change of version means for the comparison of a run with its repetition."""
     if _is_earlier(recorded, fresh) and recorded.digest != fresh.digest:
         if difference is not None:
-            return (
-                f"an earlier version made this recording{_changed_counts(recorded, fresh)}; "
-                "CHANGELOG.md lists the changed results"
-            )
+            reason = "an earlier version made this recording"
+            if has_earlier_pauses(recorded):
+                reason = EARLIER_PAUSES
+            counts = _changed_counts(recorded, fresh)
+            return f"{reason}{counts}; CHANGELOG.md lists the changed results"
         left_out = _left_out(recorded, fresh)
         return f"an earlier version made this recording, so the digests differ; {left_out}"
     old, new = recorded.versions, fresh.versions

@@ -70,11 +70,12 @@ NAMESPACE = "foundation"
 TEST_NAMESPACE = "foundation.test"
 """Tests may use any name below this one; other names in the namespace must be in the catalogue."""
 
-REVISION = 4
+REVISION = 5
 """Counts the releases in which a run emits further events or fields; a recording stores it.
 
 1 added the events from which the parents of calls follow, 2 the calls of further services, 3 the
-priorities and plain waits of SimPy models, and 4 the sessions of agents without a coordinator.
+priorities and plain waits of SimPy models, 4 the sessions of agents without a coordinator, and 5
+the pauses that stop all code of an agent.
 """
 
 

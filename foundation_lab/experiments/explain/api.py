@@ -30,6 +30,7 @@ from foundation_lab.experiments.models.source import (
 from foundation_lab.experiments.rerun_progress import RerunProgress
 from foundation_lab.experiments.shrinking import BUDGET, Shrunk
 from foundation_lab.prose import Note, code
+from foundation_lab.recording.difference import EARLIER_PAUSES, has_earlier_pauses
 from foundation_lab.recording.excerpt import whole_run
 from foundation_lab.recording.fault_spans import fault_spans
 from foundation_lab.recording.inputs import opened
@@ -220,6 +221,8 @@ def _replayed(
     again = [each for each in problems_in(repeat.facts) if each.rule == problem.rule]
     # The repeat of an interrupted run goes a little further.
     if not again or (repeat.digest != run.digest and run.facts.status != "interrupted"):
+        if has_earlier_pauses(run):
+            return Note(EARLIER_PAUSES, "run the model again")
         advice = "draw random numbers from `sim.stream(name)`, and create all state in the function"
         return Note("its rerun has other events", advice)
     if not problem.events:  # up to 0.10.0, a recording did not name them

@@ -12,14 +12,14 @@ from dataclasses import replace
 from functools import partial
 from typing import Any, cast
 
-from foundation_lab.errors import InvalidRecording
+from foundation_lab.errors import InvalidRecording, warn
 from foundation_lab.experiments.arguments import literal
 from foundation_lab.experiments.models import parameters
 from foundation_lab.experiments.models.function import FunctionSource
 from foundation_lab.experiments.models.redefinitions import definitions_of
 from foundation_lab.experiments.settings import Setting, printable
 from foundation_lab.faults.outside import FaultChanges
-from foundation_lab.recording.difference import is_repeat
+from foundation_lab.recording.difference import EARLIER_PAUSES, has_earlier_pauses, is_repeat
 from foundation_lab.recording.origin import made_by, model_of
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import Facts, FunctionCall
@@ -39,7 +39,10 @@ def joined(recording: Recording, function: Callable[..., Any], supplied: Setting
     facts = recording.facts
     if facts.warm_up is not None and facts.warm_up != again.facts.warm_up:  # `lab.run` has set it
         model = replace(model, warm_up=from_seconds(facts.warm_up, facts.time_unit))
-    if not is_repeat(recording, again):
+    is_same = is_repeat(recording, again)
+    if not is_same and has_earlier_pauses(recording):
+        warn(f"A rerun has other events, because {EARLIER_PAUSES}. Run the model again.")
+    elif not is_same:
         stored = _call_of(recording.facts).values
         suspects = [source.name, *(name for name in source.arguments if name not in stored)]
         model = replace(model, earlier_edits=(" or its argument ".join(suspects),))
