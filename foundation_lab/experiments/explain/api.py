@@ -14,6 +14,7 @@ from foundation_lab.analytics.run_names import context_of
 from foundation_lab.documents.blocks import Context
 from foundation_lab.errors import InvalidRecording, SimulationFailed
 from foundation_lab.experiments.explain.causes import leading_to
+from foundation_lab.experiments.explain.contents import keys_mentioned_by
 from foundation_lab.experiments.explain.history import CHANGE_OF_LIFE, Act, Observed, turns_of
 from foundation_lab.experiments.explain.problem import Problem, problem_named, problems_in
 from foundation_lab.experiments.explain.replay import Watcher, needed_faults, rerun
@@ -37,6 +38,7 @@ from foundation_lab.recording.inputs import opened
 from foundation_lab.recording.origin import model_of
 from foundation_lab.recording.overview import fault_changes_text
 from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.replay import records
 from foundation_lab.telemetry.pattern import StoredName
 from foundation_lab.units.formatting import first_few
 
@@ -45,9 +47,6 @@ if TYPE_CHECKING:
 
     from foundation_lab.experiments.explain.history import Turn
     from foundation_lab.recording.origin import Repeatable
-
-ROWS: Final = 28
-"""The rows of causes. With the violation and its faults, they fill about one screen."""
 
 _MOST_EVENTS: Final = 100_000
 """The events before a violation that are searched for its causes, which takes a few seconds."""
@@ -73,8 +72,9 @@ def explain(
 
     The run is replayed to see each change of an agent's `ram` and `disk`, which no recording holds.
     Further reruns, at most 300, leave out faults to find those that the violation needs. Of all
-    that happened, the result shows the steps that led to the violating events: the messages that
-    caused them, the last changes of the agents' state, and so on backwards.
+    that happened, the result shows the steps that led to the violating events: where each of their
+    values was first written, which agents got, missed or lost it, what each needed fault did, and
+    the nearest other causes. Steps that concern only other keys of a map or a log are left out.
 
     Values are masked as a model's arguments are. A value that equals the current time is taken for
     a time stamp and omitted, and a message shows at most its first 80 characters.
@@ -161,6 +161,9 @@ def explanation_of(
     turns = turns_of(run, period, found.observed, problem.events)
     faults = _last_faults(turns) if found.fault_events is None else found.fault_events
 
+    are_needed = found.needed is not None and found.needed.is_minimal
+    story = leading_to(problem, turns, found.observed.bodies, faults, are_needed=are_needed)
+
     ended = fault_spans(run).filter(open=False)
     source = model_of(run)
     lines = partial(
@@ -182,7 +185,7 @@ def explanation_of(
         _without_fault_arguments(context_of(run), run),
         problem,
         _others=[each for each in rules if each != problem.rule],
-        _lines=lines(leading_to(problem, turns, faults, ROWS)),
+        _lines=lines(story),
         _all_lines=partial(lines, turns),
         _needed=found.needed,
         _fault_count=found.fault_count,
@@ -215,7 +218,8 @@ def _replayed(
     if isinstance(model, str):
         return model
     added = cast("FunctionSource", model).faults.added  # a scenario has them too
-    watcher = Watcher(_period_of(run, problem), _agents_to_watch(run, problem), added)
+    keys = keys_mentioned_by(next(records(run, since=n, before=n + 1)) for n in problem.events)
+    watcher = Watcher(_period_of(run, problem), _agents_to_watch(run, problem), added, keys)
     with RerunProgress(run, 1) as bar:
         repeat = rerun(model, watcher.attach, bar)
     again = [each for each in problems_in(repeat.facts) if each.rule == problem.rule]
@@ -274,7 +278,7 @@ def _agents_to_watch(run: Recording, problem: Problem) -> set[str] | None:
     if run.frame(StoredName(CHANGE_OF_LIFE))["agent_id"].n_unique() <= _MOST_AGENTS:
         return None
     turns = turns_of(run, _period_of(run, problem), Observed([], {}, {}), problem.events)
-    return {turn.agent for turn in leading_to(problem, turns, _last_faults(turns), ROWS)}
+    return {turn.agent for turn in leading_to(problem, turns, {}, _last_faults(turns))}
 
 
 def _last_faults(turns: Sequence[Turn]) -> list[int]:
@@ -291,7 +295,7 @@ def _doubts_on(watcher: Watcher, needed: Shrunk | None) -> Iterator[str]:
         yield "the reruns were used up, so some of these faults may not be needed"
     large = [f"{name}.{store}" for name, each in watcher.states.items() for store in each.skipped]
     if large:
-        yield f"{first_few(map(code, large), 3)}: large values were watched only near the end"
+        yield f"{first_few(map(code, large), 3)}: large values were watched whole only near the end"
 
 
 def _only_recorded(run: Recording, reason: str) -> str:

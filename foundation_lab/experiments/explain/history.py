@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 from foundation_lab.experiments.explain.fates import fates_in, is_fate
 from foundation_lab.recording.replay import records
 from foundation_lab.telemetry.event import NAMESPACE
-from foundation_lab.telemetry.events import agent, coordination, fault, queue
+from foundation_lab.telemetry.events import agent, coordination, fault, history, queue
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Sequence
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from foundation_lab.telemetry.record import Record
 
 CHANGE_OF_LIFE: Final = agent.StateChange.event_name
-_SENT: Final = coordination.MessageSent.event_name
+SENT: Final = coordination.MessageSent.event_name
 _DOWN: Final = {"failed", "stopped"}
 
 
@@ -59,8 +59,8 @@ class Observed(NamedTuple):
     Attributes:
         changes: The changes of state.
         agents: The agent that emitted each event.
-        bodies: Copies of the bodies that are no scalars, by sender and message id. A recording
-            lacks those that JSON cannot express, and the names of a named tuple's fields.
+        bodies: Copies of the bodies, by sender and message id. A recording has only their
+            beginnings, and lacks those that JSON cannot express, and the fields of a named tuple.
     """
 
     changes: list[Seen]
@@ -94,6 +94,21 @@ class Turn:
     entries: list[Entry] = field(default_factory=list)
 
     @property
+    def act(self) -> Act:
+        """What the turn begins with."""
+        return self.entries[0].act
+
+    @property
+    def has_changes(self) -> bool:
+        """Whether the agent's state changes in it."""
+        return any(each.changes for each in self.entries)
+
+    @property
+    def has_operation(self) -> bool:
+        """Whether an operation of a `testing.History` begins or ends in it."""
+        return any(each.record and is_of_operation(each.record) for each in self.entries)
+
+    @property
     def shown(self) -> list[Entry]:
         """The entries that become rows."""
         return [each for each in self.entries if each.act is not Act.UNSHOWN]
@@ -113,7 +128,7 @@ def turns_of(
             earlier[number] = next(records(run, since=number, before=number + 1))
         events = [*earlier.values(), *events]
     shown_names = {each.name for each in events if each.sequence in violating}
-    has_agents = CHANGE_OF_LIFE in run.counts or _SENT in run.counts
+    has_agents = CHANGE_OF_LIFE in run.counts or SENT in run.counts
 
     entries = [
         *(_of_change(each) for each in observed.changes if each.sequence in period),
@@ -125,6 +140,11 @@ def turns_of(
         ),
     ]
     return _grouped(sorted(entries, key=attrgetter("place")))
+
+
+def is_of_operation(record: Record) -> bool:
+    """Return whether an event is one of a `testing.History`."""
+    return isinstance(record.event, history.OperationFields)
 
 
 def _of_change(seen: Seen) -> Entry:

@@ -9,9 +9,10 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 from msgspec.structs import replace
 
 from foundation_lab.errors import SimulationFailed, ignoring_warnings
+from foundation_lab.experiments.explain.copies import Copy
 from foundation_lab.experiments.explain.history import CHANGE_OF_LIFE, Observed, Seen
 from foundation_lab.experiments.explain.problem import problems_in
-from foundation_lab.experiments.explain.state import State, is_scalar, plain_copy
+from foundation_lab.experiments.explain.state import State
 from foundation_lab.experiments.rerun_progress import RerunProgress
 from foundation_lab.experiments.shrinking import Shrunk, without_spare_faults
 from foundation_lab.faults.injection import groups_of
@@ -58,16 +59,21 @@ class Watcher:
         period: The sequence numbers of those events.
         names: The names of those agents, if not all.
         added: The faults that the run got as `inject=`.
+        keys: The keys to watch in a container that is too large to be watched whole.
     """
 
     def __init__(
-        self, period: range, names: Collection[str] | None, added: Sequence[Fault]
+        self,
+        period: range,
+        names: Collection[str] | None,
+        added: Sequence[Fault],
+        keys: Sequence[Any],
     ) -> None:
         self.observed = Observed([], {}, {})
         self.faults: dict[object, Injected] = {}
         self.states: dict[str, State] = {}
         self.has_missed_faults = False
-        self._period, self._names, self._added = period, names, added
+        self._period, self._names, self._added, self._keys = period, names, added, keys
         self._counts: Counter[str] = Counter()
         self._sim: Simulation | None = None
 
@@ -105,8 +111,8 @@ class Watcher:
 
         def tapped(*arguments: Any, **keywords: Any) -> Message:
             message: Message = send(*arguments, **keywords)
-            if message.cause in self._period and not is_scalar(message.body):
-                self.observed.bodies[message.sender, message.message_id] = plain_copy(message.body)
+            if message.cause in self._period and type(message.body) is not bytes:
+                self.observed.bodies[message.sender, message.message_id] = Copy(message.body).value
             return message
 
         network.send = tapped
@@ -128,7 +134,7 @@ class Watcher:
     def _watch(self, agent: Participant) -> None:
         is_wanted = self._names is None or agent.name in self._names
         if is_wanted and agent.name not in self.states:
-            self.states[agent.name] = State(agent)
+            self.states[agent.name] = State(agent, self._keys)
 
     def _look_at(self, sim: Simulation, names: Sequence[str], sequence: int) -> None:
         if sequence not in self._period:

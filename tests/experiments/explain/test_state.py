@@ -1,21 +1,51 @@
 """An explanation sees each change of `ram` and `disk`, whatever they hold."""
 
-from collections import deque
+import pickle
+from collections import OrderedDict, deque
 from dataclasses import dataclass
 from decimal import Decimal
 from types import SimpleNamespace
 
 import numpy as np
+import pandas as pd
+import polars as pl
 import pytest
 
 from foundation_lab import Crash, Simulation, lab, telemetry, testing
 from foundation_lab.agents import AgentRegistry
+from foundation_lab.experiments.explain.copies import Copy
 from tests.experiments.explain.models import quiet_run
 
 
 @dataclass
 class Lease:
     holder: str
+
+
+@dataclass(slots=True)
+class Slotted:
+    term: int
+
+
+def with_linked_dicts():
+    members = [{"id": number} for number in range(20)]
+    for member in members:
+        member["peers"] = members.copy()
+    return members
+
+
+def with_shared_levels():
+    value = []
+    for _ in range(10):
+        value = [value] * 20
+    return value
+
+
+def with_depth():
+    value = []
+    for _ in range(5000):
+        value = [value]
+    return value
 
 
 def with_cycle():
@@ -75,11 +105,11 @@ def explained(create, change):
         (with_peers, lambda x: setattr(x, "term", 2), ["ram.x.term=2"]),
         (bytearray, lambda x: x.append(1), ["ram.x=<bytearray>"]),
         (with_cycle, lambda x: x.update(n=2), ["ram.x.n=2"]),
-        (lambda: np.zeros(3), lambda x: x.fill(1), ["ram.x=<ndarray>"]),
+        (lambda: np.zeros(3), lambda x: x.fill(1), ["ram.x=<ndarray of 3>"]),
         (
             dict,
             lambda x: x.update(a=[np.zeros(3), iter([])]),
-            ["ram.x.a=[<ndarray>, <list_iterator>]"],
+            ["ram.x.a=[<ndarray of 3>, <list_iterator>]"],
         ),
         (
             lambda: dict.fromkeys("ab", Lease("ann")),
@@ -91,6 +121,28 @@ def explained(create, change):
             lambda x: x.update(b=x["a"]),
             ["ram.x.b=Decimal('1')"],
         ),
+        (
+            lambda: {"a": True},
+            lambda x: x.update(b=x.pop("a")),
+            ["ram.x.a removed (was True), ram.x.b=True"],
+        ),
+        (lambda: OrderedDict(a=1), lambda x: x.update(a=np.int64(2)), ["ram.x.a=2"]),
+        (lambda: Slotted(1), lambda x: setattr(x, "term", 2), ["ram.x.term=2"]),
+        (with_linked_dicts, lambda x: x[19].update(id=0), ["ram.x.19.id=0"]),
+        (with_shared_levels, lambda x: x.append(1), ["ram.x.20=1"]),
+        (with_depth, lambda x: x.append(1), ["ram.x.1=1"]),
+        (
+            lambda: {"a": pl.DataFrame({"n": [1]})},
+            lambda x: x.update(a=pl.DataFrame({"n": [2]})),
+            ["ram.x.a=<DataFrame of 1 x 1>"],
+        ),
+        (
+            lambda: pd.DataFrame({"n": [1, 2]}),
+            lambda x: x.insert(1, "m", 0),
+            ["ram.x=<DataFrame of 2 x 2>"],
+        ),
+        (lambda: pl.DataFrame({"n": [1]}), lambda x: None, []),
+        (lambda: [Decimal("sNaN"), np.float64("nan")], lambda x: x.append(1), ["ram.x.2=1"]),
         (lambda: np.zeros(3), lambda x: None, []),
         (lambda: float("nan"), lambda x: None, []),
         (lambda: dict.fromkeys(range(50_000), 0), lambda x: x.update({7: 1}), ["ram.x.7=1"]),
@@ -99,6 +151,33 @@ def explained(create, change):
 def test_a_change_in_place_is_seen_but_no_time_stamp_or_later_change(create, change, expected):
     frame = explained(create, change).frame
     assert frame.filter(time=2, event="changes")["detail"].to_list() == expected
+
+
+@pytest.mark.parametrize("base", [object, dict, list, tuple, str, float])
+def test_no_method_of_a_value_is_called(base):
+    calls = []
+
+    def spy(name):
+        return lambda self, *_: calls.append(name) or 0
+
+    names = ["eq", "ne", "hash", "repr", "str", "len", "iter", "bool", "getitem", "getattribute"]
+    methods = {f"__{name}__": spy(name) for name in names} | {"items": spy("items")}
+    touchy = type("Touchy", (base,), methods | {"__module__": __name__})
+
+    def create():
+        value = {"one": 1, "all": [touchy(), {touchy(): 1}, {touchy()}], "rest": (n for n in "ab")}
+        calls.clear()
+        return value
+
+    explanation = explained(create, lambda value: value.update(one=touchy()))
+
+    assert explanation.frame.filter(time=2, event="changes").height == 1
+    assert calls == []
+
+
+def test_a_worker_can_send_the_copy_of_an_opaque_value():
+    copy = Copy([np.zeros(2), iter([])]).value
+    assert pickle.loads(pickle.dumps(copy)) == copy
 
 
 def test_a_collection_does_not_hide_what_else_a_crash_lost():
@@ -123,8 +202,8 @@ def test_a_collection_does_not_hide_what_else_a_crash_lost():
     assert "ram.voted lost" in explanation.plot().to_json()
 
 
-def test_a_large_value_is_watched_only_near_the_end(monkeypatch):
-    monkeypatch.setattr("foundation_lab.experiments.explain.state._MOST_WORK", 550)
+def test_a_large_value_is_watched_only_near_the_end_or_under_the_violations_key(monkeypatch):
+    monkeypatch.setattr("foundation_lab.experiments.explain.state._MOST_WORK", 1100)
 
     def model(seed=1):
         def main(agent):
@@ -133,7 +212,7 @@ def test_a_large_value_is_watched_only_near_the_end(monkeypatch):
                 yield 0.1
                 table[step] = step
                 telemetry.emit("desk.stepped")
-            telemetry.emit("desk.broke")
+            telemetry.emit("desk.broke", row=3)
 
         sim = Simulation(seed)
         AgentRegistry(sim).register("desk", main=main)
@@ -143,10 +222,11 @@ def test_a_large_value_is_watched_only_near_the_end(monkeypatch):
     explanation = lab.explain(quiet_run(model))
 
     _, *changes = explanation.history.filter(event="changes")["time", "detail"].rows()
-    assert 0 < len(changes) < 10
+    assert 2 < len(changes) < 10
+    assert {"ram.table.3=3", "ram.table.20=20"} <= {detail for _, detail in changes}
     for time, detail in changes:
         assert detail == f"ram.table.{time * 10:.0f}={time * 10:.0f}"
-    assert "`desk.ram`: large values were watched only near the end" in explanation.cautions[0]
+    assert "`desk.ram`" in explanation.cautions[0]
 
 
 def test_a_secret_of_bytes_does_not_show_its_length():
