@@ -14,7 +14,8 @@ if TYPE_CHECKING:
 _MOST_TARGETS: Final = 4
 
 _BETWEEN_SIDES: Final = " | "
-_MOST_ON_A_SIDE: Final = 3
+_MOST_NAMES: Final = 3
+"""The agents of a side, and the sides of a partition, that are all named."""
 
 
 def name_faults(faults: Iterable[tuple[str, str]]) -> str:
@@ -39,16 +40,13 @@ def name_faults(faults: Iterable[tuple[str, str]]) -> str:
 
 
 def sides_text(sides: Sequence[Sequence[str]]) -> str:
-    """Name the sides of a partition. A large one is counted, after the others.
+    """Name the sides of a partition, in few enough words for a headline.
 
-    >>> sides_text([["a"], ["b", "c"]]), sides_text([["a", "b", "c", "d"], ["e"]])
-    ('a | b, c', 'e | 4 others')
+    >>> sides_text([["n1", "n2"], ["n0", "n3", "c1", "c2"]])
+    'n1, n2 | n0 and 3 more'
     """
-    *smaller, largest = sorted(sides, key=len)
-    if len(largest) <= _MOST_ON_A_SIDE:
-        return _BETWEEN_SIDES.join(map(", ".join, sides))
-    named = (first_few(side, _MOST_ON_A_SIDE) for side in smaller)
-    return _BETWEEN_SIDES.join([*named, f"{len(largest):,} others"])
+    texts = (first_few(side, 1 if side[_MOST_NAMES:] else _MOST_NAMES) for side in sides)
+    return first_few(texts, _MOST_NAMES, _BETWEEN_SIDES)
 
 
 def fault_labels(faults: Iterable[tuple[str, str]]) -> list[str]:

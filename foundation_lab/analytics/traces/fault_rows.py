@@ -77,10 +77,14 @@ class Strike(NamedTuple):
             return sides_text(groups)
         return _LINK.join(groups[0]) if groups else self.target
 
+    def label(self, labels: Mapping[str, str]) -> str:
+        """Return its target and what happened."""
+        return f"{self.place(labels)}: {self.text}"
+
     def row(self, labels: Mapping[str, str]) -> Row:
         """Return its row of a diagram."""
         data = {"fault": self.kind, "groups": self.groups, "end": self.end}
-        return Row("fault", self.start, f"{self.place(labels)}: {self.text}", data)
+        return Row("fault", self.start, self.label(labels), data)
 
     @property
     def _size(self) -> str:

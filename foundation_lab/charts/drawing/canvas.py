@@ -175,7 +175,7 @@ def empty_chart(title: str, message: str) -> Chart:
 
 
 def stacked(upper: Chart, lower: Chart, gap: int = 110) -> Chart:
-    """Return a chart with the panels and marks of another one `gap` pixels below its own."""
+    """Return a chart with all that another one shows `gap` pixels below its own panels."""
     high, low = (one.height - one.margins.top - one.margins.bottom for one in (upper, lower))
 
     def moved(chart: Chart, pixels: int, above: int) -> list[Panel]:
@@ -188,10 +188,12 @@ def stacked(upper: Chart, lower: Chart, gap: int = 110) -> Chart:
         ]
 
     marks = [replace(mark, panel=mark.panel + len(upper.panels)) for mark in lower.marks]
+    guides = [replace(one, panel=(one.panel or 0) + len(upper.panels)) for one in lower.guides]
     return replace(
         upper,
         panels=[*moved(upper, high, gap + low), *moved(lower, low, 0)],
         marks=[*upper.marks, *marks],
+        guides=[*upper.guides, *guides],
         bars=lower.bars,
         has_joint_tooltip=False,
         height=upper.height + gap + low,

@@ -8,6 +8,7 @@ shortens names, and adds a note if it leaves something out.
   `curve_marks` draws them, `line_ends` labels them, and `thinning` chooses among too many points.
 - `timeline`: a run from top to bottom, as charts, strips and constants on one time axis.
 - `lanes`: states and events over time, with a row for each subject.
+- `intervals`: a few labelled intervals in lanes, of which only the order counts.
 - `dots`: estimates with intervals, in named rows.
 - `bars`: lengths in named rows, and histograms.
 - `heat_map`: counts over time, and tables of coloured cells.

@@ -51,7 +51,13 @@ _ON_LIFELINE: Final = {
 }
 """The kinds of rows that mark one lifeline, with their name in the legend, colour and symbol."""
 
-_BARS: Final = {"fault": (GREY, 19), "work": (SKY, 11), "paused": (BLACK, 11), "down": (RED, 11)}
+_BARS: Final = {
+    "fault": (GREY, 19),
+    "operation": (BLUE, 7),
+    "work": (SKY, 11),
+    "paused": (BLACK, 11),
+    "down": (RED, 11),
+}
 """The periods that are drawn along a lifeline, with their colour and their width in pixels."""
 
 _SIDE_COLOURS: Final = (ORANGE, PURPLE, PINK)
@@ -99,6 +105,7 @@ class Row(msgspec.Struct, frozen=True):
             The arrow of a message starts at the departure with the same `message`, if there is one.
             A fault has its kind as `fault`, its `end`, and the `groups` of agents that it struck:
             one for each side of a partition, and none if it struck the whole network.
+            A bar joins the rows on a lifeline that have the same `operation`.
         messages: The number of messages that it stands for.
     """
 
@@ -180,6 +187,7 @@ class _Drawing:
         self.columns = max(len(self.places), 1)  # an exception may come before any agent
         self.middle = (self.columns - 1) / 2
         self.width = max(self.columns, _LEAST_COLUMNS)
+        self.operations: dict[str, float] = {}  # the y of the first row of each
         self.texts: list[Label] = []
         self.shapes: list[Guide] = []
         self.points: dict[str, list[tuple[Any, ...]]] = defaultdict(list)
@@ -224,7 +232,7 @@ class _Drawing:
             marks=list(self._marks()),
             guides=[*self.shapes, *(replace(text, room=text.room or 1) for text in self.texts)],
             height=round(_MARGINS.top + _MARGINS.bottom + ROW_PIXELS * (self.bottom + 1)),
-            width=90 * len(self.places) + 100 if is_crowded else None,
+            width=104 * len(self.places) + 100 if is_crowded else None,
             least_width=_NARROWEST_COLUMN * self.columns,
             margins=_MARGINS,
         )
@@ -232,7 +240,7 @@ class _Drawing:
     def _names(self, y: float) -> None:
         labels = short_labels(self.places)
         names = [shortened(labels.get(name, name)) for name in self.places]
-        texts = numbered(fitted(names, max(11, 100 // self.columns)))
+        texts = numbered(fitted(names, max(11, 90 // self.columns)))
         for (name, x), text in zip(self.places.items(), texts, strict=True):
             label = Label(text, Position(x, y), WHITE, background=BLACK, room=0.96 / self.width)
             self.texts.append(replace(label, tooltip=shortened(name, 120)))
@@ -271,6 +279,10 @@ class _Drawing:
         _, colour, symbol = _ON_LIFELINE[row.kind]
         x, tooltip = self.places[row.data["agent_id"]], shortened(row.text, 200)
         self.points[row.kind].append((x, y, tooltip, symbol, 9))
+        if (operation := row.data.get("operation")) is not None:
+            top = self.operations.setdefault(operation, y)
+            if top < y:
+                self._line("operation", [(x, top), (x, y)], tooltip)
         label = self._beside(x, y, shortened(row.text, 70))
         self.texts.append(replace(label, colour=colour, background=_BEHIND_TEXT, tooltip=tooltip))
 

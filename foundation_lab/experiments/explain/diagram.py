@@ -8,11 +8,10 @@ from typing import TYPE_CHECKING, Final
 from foundation_lab.charts.drawing.texts import shortened
 from foundation_lab.charts.shapes.sequence import Row, Sequence
 from foundation_lab.experiments.explain.history import Act
+from foundation_lab.experiments.explain.wording import IMPOSSIBLE, Line
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterator, Mapping
-
-    from foundation_lab.experiments.explain.wording import Line
 
 _ROW_CHARACTERS: Final = 32
 """Two short changes, and about what fits beside a lifeline on a phone."""
@@ -47,6 +46,11 @@ def _rows_of(line: Line) -> Iterator[Row]:
         yield Row("up", time, line.event, own)
     elif line.act is Act.CHANGES:
         yield from (Row("state", time, part, own) for part in _wrapped(line.text))
+    elif line.operation is not None:
+        text = line.text if line.event == "returns" else f"{line.event} {line.text}"
+        yield Row("event", time, text, own | {"operation": line.operation})
+    elif line.event == IMPOSSIBLE:
+        yield Row("culprit", time, f"{line.event}: {line.text}", own)
     elif line.act is Act.EMITS:
         kind = "culprit" if line.is_culprit else "event"
         yield Row(kind, time, f"{line.event} {line.text}".strip(), own)

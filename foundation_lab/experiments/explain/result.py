@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import TYPE_CHECKING, Final
 
 import polars as pl
 
 from foundation_lab.analytics.traces.fault_rows import Strike
-from foundation_lab.charts.drawing.canvas import empty_chart
+from foundation_lab.charts.drawing.canvas import empty_chart, stacked
 from foundation_lab.charts.drawing.labels import short_labels
 from foundation_lab.charts.drawing.texts import shortened
 from foundation_lab.documents.blocks import Figure, KeyFigure, Listing
@@ -18,9 +18,10 @@ from foundation_lab.documents.result import Result
 from foundation_lab.documents.table import Column, Table
 from foundation_lab.experiments.display import named
 from foundation_lab.experiments.explain.diagram import diagram_of
+from foundation_lab.experiments.explain.operations import frame_of
 from foundation_lab.experiments.fault_sweep.script import Script
 from foundation_lab.faults.injection import groups_of
-from foundation_lab.prose import code, plain
+from foundation_lab.prose import code, plain, sentence
 from foundation_lab.recording.fault_names import noun_of_fault
 from foundation_lab.units.formatting import (
     count_text,
@@ -37,6 +38,7 @@ if TYPE_CHECKING:
     from foundation_lab.charts.drawing.chart import Chart
     from foundation_lab.charts.shapes.sequence import Sequence as Diagram
     from foundation_lab.documents.blocks import Block, Context
+    from foundation_lab.experiments.explain.operations import Conflict
     from foundation_lab.experiments.explain.problem import Problem
     from foundation_lab.experiments.explain.wording import Line
     from foundation_lab.experiments.shrinking import Shrunk
@@ -66,6 +68,7 @@ class Explanation(Result):
     """The result of `lab.explain`: the faults that a violation needs, and the steps that led to it.
 
     It displays the rows of `frame` as a sequence diagram, which `plot` returns, and as a table.
+    For a `testing.History`, the `operations` that cannot be ordered come first.
     """
 
     _facts: Facts
@@ -77,6 +80,7 @@ class Explanation(Result):
     _needed: Shrunk | None = None
     _fault_count: int = 0
     _doubts: Sequence[str] = ()
+    _conflict: Conflict | None = None
 
     @property
     def rule(self) -> str | None:
@@ -98,13 +102,26 @@ class Explanation(Result):
 
         - `time`, `agent`: when and where. In a model without agents, `agent` is a process.
         - `event`: ``receives`` or ``misses`` for a message, ``changes`` for `ram` and `disk`,
-          ``fault``, ``crashes``, ``stops``, ``restarts``, or the name of an event of the model. The
-          last row is the ``violation`` or ``exception``. A message is received when its handling
-          begins. If it was overtaken or its sender crashed meanwhile, it also has a row ``sends``.
+          ``fault``, ``crashes``, ``stops``, ``restarts``, or the name of an event of the model. An
+          operation of a history ``begins``, and ``ends`` or ``returns`` a result, which may be
+          ``impossible``. The last row is the ``violation`` or ``exception``. A message is received
+          when its handling begins. If it was overtaken, or a fault came between, it also has a row
+          ``sends``.
         - `detail`: the message, the new values, what a crash lost, or the event's fields.
         - `sender`, `sent`: who sent a message, and when.
         """
         return _frame_of(self._lines)
+
+    @property
+    def operations(self) -> pl.DataFrame:
+        """The operations of a `testing.History` that cannot be ordered; none for any other rule.
+
+        - `client`, `key`, `operation`, `argument`, `result`: as recorded, so values are text.
+        - `outcome`: ``ok``, ``failed`` or ``unknown``, which includes one that is still open.
+        - `start`, `end`: in seconds. An open operation has no end.
+        - `possible`: only for the impossible operation, the results that it could have had.
+        """
+        return frame_of(self._conflict.operations if self._conflict else ())
 
     @cached_property
     def history(self) -> pl.DataFrame:
@@ -117,6 +134,8 @@ class Explanation(Result):
 
     @property
     def _topic(self) -> str:
+        if self._problem is not None and self._problem.kind == "undecided":
+            return "Why the rule is undecided"
         is_violation = self._problem is None or self._problem.kind == "violation"
         return f"How the {'rule was violated' if is_violation else 'model failed'}"
 
@@ -124,13 +143,19 @@ class Explanation(Result):
     def _card(self) -> Card:
         if self._problem is None:
             return Card(f"{self._what_happened}.", findings=_SCOPE, context=self._context)
+        if self._problem.kind == "undecided":
+            return Card(self._problem.text, context=self._context)
         others = joined([*map(code, self._others)]) if self._others else ""
+        headline, cause = self._verdict(self._problem), ""
+        if self._conflict is not None:
+            headline = f"{self._what_happened}: {self._conflict.statement(self._labels)}."
+            cause = self._cause
         return Card(
-            self._verdict(self._problem),
+            headline,
             self._steps(),
             footer=["the steps of an explanation are only the nearest causes"],
             cautions=self._doubts,
-            details=[others and f"the run also broke {others}"],
+            details=[cause, others and f"the run also broke {others}"],
             context=self._context,
             figures=list(self._figures(self._problem)),
         )
@@ -138,7 +163,8 @@ class Explanation(Result):
     @cached_property
     def _labels(self) -> dict[str, str]:
         """A short label for each long name."""
-        return short_labels(name for line in self._lines for name in line.names)
+        clients = [each.client for each in self._conflict.operations] if self._conflict else []
+        return short_labels([*clients, *(name for line in self._lines for name in line.names)])
 
     def _steps(self) -> Table:
         """Return `frame` with short names, and a note with the full ones."""
@@ -156,22 +182,38 @@ class Explanation(Result):
         full = ", ".join(f"{code(self._labels[name])} is {code(name)}" for name in names)
         return Table(columns, title="Steps", notes=[full] if full else [])
 
+    @cached_property
+    def _culprits(self) -> str:
+        """The names of a few faults, if reruns have shown that each of them is needed."""
+        names = _names_of(self.faults or [], self._labels)
+        is_known = self._needed is not None and self._needed.is_minimal
+        return joined(names) if is_known and not names[_MOST_NAMED:] else ""
+
+    @property
+    def _cause(self) -> str:
+        """A clause on the faults that the violation needs, if that is known."""
+        count, total = len(self.faults or ()), self._fault_count
+        if not self._culprits:
+            return self._blame and f"it {self._blame}"
+        if count < total:  # without the others, it may happen at another time
+            return f"of {total:,} faults, {self._culprits} suffice{'s' * (count == 1)}"
+        return f"it takes {self._culprits}"
+
     def _verdict(self, problem: Problem) -> str:
         """Name the faults as the cause if reruns have shown that each of them is needed."""
-        faults, total = self.faults or [], self._fault_count
-        if not (faults and self._needed and self._needed.is_minimal) or faults[_MOST_NAMED:]:
-            return f"{self._what_happened}{self._blame}."
-        names, ending = joined(_names_of(faults, self._labels)), "" if faults[1:] else "s"
-        if len(faults) < total:  # without the others, it may happen at another time
-            return f"{self._what_happened}. Of {total:,} faults, {names} suffice{ending}."
+        faults, names = self.faults or [], self._culprits
+        if not names:
+            return f"{self._what_happened}{self._blame and f', and it {self._blame}'}."
+        is_named = problem.kind == "exception" or self._has_moment(problem)
+        if len(faults) < self._fault_count or not is_named:
+            return f"{self._what_happened}. {sentence(self._cause)}"
+        ending = "" if faults[1:] else "s"
         which = "any one of them" if faults[1:] else f"the {noun_of_fault(faults[0].kind)}"
         rule, time = code(problem.rule), _moment(problem.time)
         if problem.kind == "exception":
             effect = f"make{ending} the model raise {rule} at {time}"
             return f"{names} {effect}. Without {which}, it does not."
-        if self._has_moment(problem):
-            return f"{names} break{ending} {rule} at {time}. Without {which}, it holds."
-        return f"{self._what_happened}. It takes {names}."
+        return f"{names} break{ending} {rule} at {time}. Without {which}, it holds."
 
     def _figures(self, problem: Problem) -> Iterator[KeyFigure]:
         if problem.has_steps:
@@ -207,16 +249,15 @@ class Explanation(Result):
             return ""
         count, total = len(self._needed.faults), self._fault_count
         if not count:
-            return ", and that also happens without any fault"
+            return "also happens without any fault"
         if count == total and self._needed.is_minimal:
             words = {1: "its one fault", 2: "both faults"}
-            return f", which needs {words.get(total, f'all {total:,} faults')}"
+            return f"needs {words.get(total, f'all {total:,} faults')}"
         bound = "" if self._needed.is_minimal else "at most "
-        return f", which needs {bound}{count:,} of {count_text(total, 'fault')}"
+        return f"needs {bound}{count:,} of {count_text(total, 'fault')}"
 
     def _diagram(self) -> Diagram:
-        note = self._blame.removeprefix(", which ").removeprefix(", and ")
-        return diagram_of(self._lines, self._labels, self._heading, note)
+        return diagram_of(self._lines, self._labels, self._heading, self._blame)
 
     @property
     def _heading(self) -> str:
@@ -229,12 +270,24 @@ class Explanation(Result):
     def _chart(self) -> Chart:
         if not self._lines:
             return empty_chart(self._topic, self.headline)
-        return self._diagram().chart()
+        chart = self._diagram().chart()
+        if self._conflict is None:
+            return chart
+        both = stacked(self._intervals(self._conflict), chart, gap=60)
+        notes = [self._conflict.statement(self._labels, is_plain=True), *both.notes, *chart.notes]
+        return replace(both, title=chart.title, notes=notes, width=chart.width, bars="overlay")
+
+    def _intervals(self, conflict: Conflict) -> Chart:
+        return conflict.chart([line.fault for line in self._lines if line.fault], self._labels)
 
     def _blocks(self) -> Sequence[Block]:
-        diagram = Figure(lambda: self._diagram().untitled_chart() if self._lines else None)
-        faults = "\n".join(printable(Script().code(fault)) for fault in self.faults or ())
-        return self._card.blocks(diagram, Listing(faults))
+        faults = Listing("\n".join(printable(Script().code(each)) for each in self.faults or ()))
+        if (conflict := self._conflict) is None:
+            diagram = Figure(lambda: self._diagram().untitled_chart() if self._lines else None)
+            return self._card.blocks(diagram, faults)
+        operations = Figure(lambda: self._intervals(conflict), [conflict.table(self._labels)])
+        steps = Figure(lambda: replace(self._diagram().untitled_chart(), title="What led to it"))
+        return self._card.blocks(operations, steps, faults)
 
 
 def _names_of(faults: Sequence[Fault], labels: Mapping[str, str]) -> list[str]:

@@ -14,8 +14,10 @@ from foundation_lab.analytics.traces.fault_rows import Strike
 from foundation_lab.experiments.arguments import inner_name, noted, secrets_in
 from foundation_lab.experiments.explain.fates import key_of
 from foundation_lab.experiments.explain.history import Act, Entry
+from foundation_lab.experiments.explain.operations import Operation, possible_text
 from foundation_lab.experiments.explain.state import ABSENT, Change
 from foundation_lab.telemetry.event import NAMESPACE
+from foundation_lab.telemetry.events.history import Invoked, OperationFields, Violated
 from foundation_lab.telemetry.masking import without_known
 from foundation_lab.units.formatting import first_few, printable
 
@@ -25,6 +27,9 @@ if TYPE_CHECKING:
     from foundation_lab.experiments.explain.history import Turn
     from foundation_lab.experiments.explain.problem import Problem
     from foundation_lab.telemetry.record import Record
+
+IMPOSSIBLE: Final = "impossible"
+"""The event of the row that follows an impossible result."""
 
 _MOST_CHANGES: Final = 6
 _MOST_FIELDS: Final = 12
@@ -41,6 +46,7 @@ class Line(NamedTuple):
         receiver: To whom a message is sent, in the row of its sending.
         message: The number of a message's first event, which its rows have in common.
         fault: The fault that begins in it.
+        operation: The id of the operation of a history that it is about.
     """
 
     time: float
@@ -55,6 +61,7 @@ class Line(NamedTuple):
     receiver: str | None = None
     message: int | None = None
     fault: Strike | None = None
+    operation: str | None = None
 
     @property
     def detail(self) -> str:
@@ -127,9 +134,11 @@ def _early_sendings(entries: Iterable[Entry], lengths: Mapping[str, float]) -> I
     """Return the sending of each message that would mislead if it seemed to be sent just now.
 
     It was overtaken, or delayed by a fault that is over, or its sender has crashed or been paused
-    since. Any other message has only the row of its arrival.
+    since. Replies overtake each other all the time, which matters only if their sender's state has
+    changed meanwhile. Any other message has only the row of its arrival.
     """
     halts: dict[str, float] = {}
+    changes: dict[str, float] = {}
     delays: list[Strike] = []
     newest: dict[str, float] = {}  # when the newest message that each agent has got was sent
     sendings: dict[int, Entry] = {}
@@ -137,6 +146,8 @@ def _early_sendings(entries: Iterable[Entry], lengths: Mapping[str, float]) -> I
         kind = entry.record["kind"] if entry.record and entry.act is Act.FAULT else None
         if entry.act is Act.CRASHES or kind == "pause":
             halts[entry.agent] = entry.place
+        elif entry.act is Act.CHANGES:
+            changes[entry.agent] = entry.place
         elif entry.record and kind == "latency":
             delays.append(Strike.of(entry.record, lengths))
         if (sent := entry.sent) is None:
@@ -151,6 +162,8 @@ def _early_sendings(entries: Iterable[Entry], lengths: Mapping[str, float]) -> I
         if entry.act is Act.RECEIVES:
             newest[entry.agent] = max(newest.get(entry.agent, sent.time), sent.time)
             is_overtaken = newest[entry.agent] > sent.time
+            if sent["type"] == "reply":
+                is_overtaken = changes.get(sent["from"], -1) > sent.sequence
         if has_halted or was_delayed or is_overtaken:
             sending = Entry(sent.sequence, sent.time, sent["from"], Act.SENDS, sent, sent)
             sendings[sent.sequence] = sending
@@ -187,14 +200,32 @@ def _line(
         strike = Strike.of(record, lengths)
         return line._replace(text=strike.text, fault=strike)
     if entry.act is Act.EMITS:
-        fields = {name: value for name, value in record.fields.items() if value != entry.agent}
-        name = record.name.removeprefix(f"{NAMESPACE}.")
-        if name != record.name:  # the optional fields of a built-in event
-            fields = {field: value for field, value in fields.items() if value is not None}
-        return line._replace(event=name, text=values.fields(fields))
+        return _of_event(line, record, values)
     if entry.act is Act.RESTARTS:
         return line
     return _of_message(line, entry, record, values)
+
+
+def _of_event(line: Line, record: Record, values: _Values) -> Line:
+    if isinstance(record.event, OperationFields):
+        return _of_operation(line, record)
+    fields = {name: value for name, value in record.fields.items() if value != line.agent}
+    name = record.name.removeprefix(f"{NAMESPACE}.")
+    if name != record.name:  # the optional fields of a built-in event
+        fields = {field: value for field, value in fields.items() if value is not None}
+    return line._replace(event=name, text=values.fields(fields))
+
+
+def _of_operation(line: Line, record: Record) -> Line:
+    operation = Operation.of(record)
+    line = line._replace(agent=operation.client)
+    if isinstance(record.event, Violated):
+        return line._replace(event=IMPOSSIBLE, text=possible_text(record["possible"]))
+    line = line._replace(operation=record["operation_id"])
+    if isinstance(record.event, Invoked):
+        return line._replace(event="begins", text=operation.call(with_key=True))
+    event = "ends" if operation.result is None else "returns"
+    return line._replace(event=event, text=operation.words(with_key=True))
 
 
 def _of_message(line: Line, entry: Entry, record: Record, values: _Values) -> Line:
@@ -259,7 +290,7 @@ class _Values:
         try:
             body = from_json(text, allow_partial=is_cut)
         except ValueError:
-            body = text
+            body = {"True": True, "False": False}.get(text, text)
         shown = self._content(name, body)
         return f"{shown.rstrip(']}')}…" if is_cut else shown
 

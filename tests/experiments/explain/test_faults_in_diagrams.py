@@ -153,9 +153,11 @@ def test_many_long_names_are_shortened_distinctly_and_remain_available():
 
     assert {first, second, others[0]} <= set(diagram.names.values())
     assert len(diagram.names) <= 8
-    assert {"…west_1…", "…west_2…", "…west_1…, …west_2… | 17 others: partition for 100 ms"} <= set(
-        diagram.labels
-    )
+    assert {
+        "…west_1…",
+        "…west_2…",
+        "…west_1…, …west_2… | a and 16 more: partition for 100 ms",
+    } <= set(diagram.labels)
 
 
 def test_headlines_count_several_partitions():

@@ -3,7 +3,7 @@
 import pytest
 
 from foundation_lab import lab
-from tests.experiments.explain.models import charged_twice
+from tests.experiments.explain.test_operations import lost_write
 from tests.reporting.chromium import CHROMIUM, FLAGS, FLAWS, NEEDS_CHROMIUM
 
 pytestmark = NEEDS_CHROMIUM
@@ -16,16 +16,17 @@ TEXTS_OUTSIDE = """(panel) => {
 }"""
 
 
-def test_no_text_leaves_the_diagram(tmp_path):
-    path = lab.explain(charged_twice()).report(tmp_path / "story.html")
+def test_no_text_leaves_the_operations_or_the_diagram(tmp_path):
+    path = lab.explain(lost_write()).report(tmp_path / "story.html")
 
     with pytest.importorskip("playwright.sync_api").sync_playwright() as playwright:
         page = playwright.chromium.launch(executable_path=CHROMIUM, args=FLAGS).new_page()
         page.goto(path.as_uri())
         for width in (1200, 390, 320):
             page.set_viewport_size({"width": width, "height": 800})
-            texts, outside = page.locator(".panel").evaluate(TEXTS_OUTSIDE)
-            assert texts > 10
-            assert outside == 0
+            for panel, least in zip(page.locator(".panel").all(), (3, 10), strict=True):
+                texts, outside = panel.evaluate(TEXTS_OUTSIDE)
+                assert texts >= least
+                assert outside == 0
             assert page.locator(".sideways").evaluate("(e) => e.scrollWidth <= e.clientWidth")
             assert page.evaluate(FLAWS) == []

@@ -1,0 +1,167 @@
+"""The explanation of a history's violation opens with the operations that cannot be ordered."""
+
+import html
+from functools import cache, partial
+
+import pytest
+
+from foundation_lab import Crash, Pause, Simulation, TimedOut, lab, testing
+from foundation_lab.agents import AgentRegistry, Network
+from tests.experiments.explain.models import charged_twice, quiet_run
+
+CRASH = Crash(service="server", start=1.5, duration=0.1)
+
+
+def service(seed=1, specification="register", plans=(), secret=None, budget=10_000):
+    """Clients call a server, which keeps its objects in `ram`, at the times in their `plans`."""
+    sim = Simulation(seed)
+    registry = AgentRegistry(sim, network=Network(sim, latency=0.01))
+    history = testing.History(sim, specification, budget=budget)
+    step = getattr(testing.specifications, specification)
+
+    def serve(server, message):
+        key, argument = message.body
+        server.ram[key], result = step(server.ram.get(key), message.type, argument)
+        server.reply(message, None if result is testing.specifications.ANY else result)
+
+    def call(plan, client):
+        for time, key, name, argument in plan:
+            yield time - sim.now
+            value = secret or argument if argument else None
+            try:
+                with history.op(key, name, value) as op:
+                    reply = yield from client.request(
+                        "server", (key, value), type=name, timeout=0.2
+                    )
+                    if name not in {"put", "enqueue"}:
+                        op.result = reply.body
+            except TimedOut:
+                pass
+
+    registry.register("server", behaviour=serve)
+    for name, plan in dict(plans).items():
+        registry.register(name, main=partial(call, plan))
+    return sim
+
+
+def run_of(specification, *faults, secret=None, **plans):
+    overrides = {"specification": specification, "plans": plans, "secret": secret}
+    return quiet_run(service, *faults, overrides=overrides, until=3)
+
+
+@cache
+def lost_write():
+    ann = [(0.5, "b", "put", "other"), (1, "a", "put", "x")]
+    return run_of("register", CRASH, ann=ann, bo=[(2, "a", "get", None)])
+
+
+def labels_of(figure):
+    return {html.unescape(each.text): each for each in figure.layout.annotations}
+
+
+def test_it_says_what_was_seen_and_what_was_possible():
+    explanation = lab.explain(lost_write())
+
+    assert explanation.operations.rows() == [
+        ("ann", "a", "put", "'x'", None, "ok", 1, pytest.approx(1.02), None),
+        ("bo", "a", "get", None, "None", "ok", 2, pytest.approx(2.02), ["'x'"]),
+    ]
+    assert explanation.headline.endswith(
+        "`bo`'s get of `a` returned `None`, but only `'x'` was possible."
+    )
+    assert explanation.faults == [CRASH]
+    text = str(explanation)
+    assert text.index("get → None") < text.index("Steps")
+
+
+def test_it_counts_the_earlier_operations_on_the_key():
+    ann = [(0.2, "a", "put", "v"), (0.4, "b", "put", "w"), (1, "a", "put", "x")]
+    text = str(lab.explain(run_of("register", CRASH, ann=ann, bo=[(2, "a", "get", None)])))
+    assert "1 earlier operation " in text
+
+
+def test_the_steps_word_events_as_operations():
+    steps = lab.explain(lost_write()).frame.select("agent", "event", "detail").rows()
+
+    assert ("ann", "begins", "put(a, 'x')") in steps
+    assert ("bo", "returns", "get(a) → None") in steps
+    assert not any("operation_id" in detail for *_, detail in steps)
+
+
+def test_a_saved_run_needs_no_model(tmp_path):
+    path = lost_write().save(tmp_path / "run")
+    saved, live = lab.explain(path), lab.explain(lost_write())
+
+    assert saved.operations.equals(live.operations)
+    assert saved.headline == live.headline
+    assert {"ann", "bo", "server"} == set(saved.frame["agent"])
+
+
+def test_another_rule_has_no_operations():
+    operations = lab.explain(charged_twice()).operations
+    assert operations.is_empty()
+    assert operations.schema == lab.explain(lost_write()).operations.schema
+
+
+def test_the_plot_has_the_intervals_in_their_order_above_the_steps():
+    figure = lab.explain(lost_write()).plot()
+    labels = labels_of(figure)
+    put, crash, get = (
+        labels[text] for text in ("put('x')", "server: crash for 100 ms", "× get → None")
+    )
+
+    assert put.x < crash.x < get.x
+    assert len({put.y, crash.y, get.y}) == 3
+    assert put.yref != labels["begins get(a)"].yref
+
+
+def test_an_unknown_outcome_is_open_ended_and_shows_where_a_possible_result_comes_from():
+    pause = Pause(service="server", start=1.7, duration=0.25)
+    plans = {"ann": [(1, "a", "put", "x")], "cy": [(1.45, "a", "put", "y")]}
+    crash = Crash(service="server", start=1.455, duration=0.1)
+    explanation = lab.explain(run_of("register", crash, pause, **plans, bo=[(2, "a", "get", None)]))
+    figure = explanation.plot()
+    (bar,) = (each for each in figure.data if each.type == "bar" and "any time" in each.name)
+
+    assert explanation.operations["possible"][-1].to_list() == ["'x'", "'y'"]
+    assert explanation.operations.filter(outcome="unknown")["argument"].to_list() == ["'y'"]
+    assert bar.base[0] + bar.x[0] == figure.layout.xaxis.range[1]
+
+
+@pytest.mark.parametrize(
+    ("specification", "first", "second", "ending"),
+    [
+        ("queue", ("enqueue", 7), ("dequeue", None), "returned `None`, but only `7` was possible."),
+        ("lock", ("acquire", "ann"), ("acquire", "bo"), "`True`, but only `False` was possible."),
+    ],
+)
+def test_other_specifications(specification, first, second, ending):
+    run = run_of(specification, CRASH, ann=[(1, "k", *first)], bo=[(2, "k", *second)])
+    explanation = lab.explain(run)
+
+    assert explanation.operations["operation"].to_list() == [first[0], second[0]]
+    assert explanation.headline.endswith(ending)
+
+
+@pytest.mark.parametrize("suffix", ["html", "md"])
+def test_the_report_of_the_run_has_the_operations(suffix, tmp_path):
+    text = lab.report(lost_write(), tmp_path / f"run.{suffix}").read_text("utf-8")
+    assert "get → None" in text.partition("cannot be ordered")[2]
+
+
+def test_no_output_shows_a_secret_argument_of_the_model():
+    plans = {"ann": [(1, "a", "put", "x")], "bo": [(2, "a", "get", None)]}
+    explanation = lab.explain(run_of("register", CRASH, secret="correcthorse", **plans))
+    frame = explanation.operations
+
+    assert frame.height == 2
+    for text in (str(explanation), explanation.plot().to_json(), frame.write_json()):
+        assert "correcthorse" not in text
+
+
+def test_an_undecided_history_has_no_steps_to_blame():
+    plans = {"ann": [(1, "a", "put", "x")], "bo": [(2, "a", "get", None)]}
+    explanation = lab.explain(quiet_run(service, CRASH, overrides={"plans": plans, "budget": 1}))
+
+    assert "undecided" in explanation.headline
+    assert (explanation.faults, explanation.frame.height) == (None, 0)
