@@ -16,6 +16,7 @@ from foundation_lab.errors import InvalidRecording, SimulationFailed
 from foundation_lab.experiments.explain.causes import leading_to
 from foundation_lab.experiments.explain.contents import keys_mentioned_by
 from foundation_lab.experiments.explain.history import CHANGE_OF_LIFE, Act, Observed, turns_of
+from foundation_lab.experiments.explain.operations import conflict_of
 from foundation_lab.experiments.explain.problem import Problem, problem_named, problems_in
 from foundation_lab.experiments.explain.replay import Watcher, needed_faults, rerun
 from foundation_lab.experiments.explain.result import Explanation
@@ -148,6 +149,8 @@ def explanation_of(
     problem = problem_named(run.facts, rule)
     if problem is None:
         return Explanation(run.facts, context_of(run), _needed=Shrunk((), is_minimal=True))
+    if problem.kind == "undecided":  # no step is to blame
+        return Explanation(run.facts, context_of(run), problem)
     found: _Found | str | None = None if is_asked else _ASKED.get(run, {}).get(problem.rule)
     if found is None and reruns and not is_asked:
         found = obstacle_to_unasked_rerun(run)
@@ -166,13 +169,14 @@ def explanation_of(
 
     ended = fault_spans(run).filter(open=False)
     source = model_of(run)
+    redacted = source.redacted if isinstance(source, FunctionSource) else str
     lines = partial(
         lines_of,
         history=turns,
         problem=problem,
         bodies=found.observed.bodies,
         lengths=dict(ended.select("fault_id", "duration").iter_rows()),
-        redacted=source.redacted if isinstance(source, FunctionSource) else str,
+        redacted=redacted,
     )
     doubts = list(found.doubts)
     if period.start:
@@ -190,6 +194,7 @@ def explanation_of(
         _needed=found.needed,
         _fault_count=found.fault_count,
         _doubts=doubts,
+        _conflict=conflict_of(run, problem, redacted),
     )
 
 
@@ -250,8 +255,9 @@ def _model_of(run: Recording) -> Repeatable | str:
         model = model_to_repeat(run)
     except InvalidRecording:
         if run.facts.function is not None:
-            return Note("it was saved without its function", "use `lab.explain(path, model)`")
-        return Note("it has no model function", "use `lab.run(your_function, until=...)`")
+            argument = code(f"model={run.facts.function.identifier}")
+            return Note("it was saved without its function", f"pass {argument} to `lab.explain`")
+        return Note("it has no model function", "pass `lab.run` a function that builds the model")
     if model.obstacle is not None:
         return Note(model.obstacle, "return the simulation without running it")
     if edits := model.edits():

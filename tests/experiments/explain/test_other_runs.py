@@ -73,7 +73,7 @@ def test_a_saved_run_is_replayed_with_its_model(tmp_path):
 
 def test_a_saved_run_without_its_model_shows_what_was_recorded(tmp_path):
     run = lab.load(charged_twice().save(tmp_path / "run"))
-    assert_is_only_recorded(lab.explain(run), "lab.explain(path, model)")
+    assert_is_only_recorded(lab.explain(run), "model=payments")
 
 
 def test_a_model_that_does_not_repeat_itself_shows_what_was_recorded():
