@@ -65,7 +65,10 @@ Seeds = Annotated[
 ]
 Schedules = Annotated[
     int | None,
-    option("--schedules", "N", "Try so many random sequences of faults instead.", min=1),
+    option("--schedules", "N", "Also try so many random sequences of faults.", min=1),
+]
+NoClockJumps = Annotated[
+    bool, typer.Option("--no-clock-jumps", help="With --schedules, leave the clocks alone.")
 ]
 Targets = Annotated[
     Texts, option("--target", "NAME", "Component or agent to strike. Repeatable. Defaults to all.")
@@ -89,6 +92,7 @@ def fault_sweep(
     at_most: AtMost = None,
     at_least: AtLeast = None,
     schedules: Schedules = None,
+    no_clock_jumps: NoClockJumps = False,
     targets: Targets = None,
     faults: Faults = None,
     durations: Durations = None,
@@ -112,7 +116,7 @@ def fault_sweep(
     Tries each standard fault on each component, and writes a report with a bar chart. Exits with
     code 0 whatever it finds; to fail a CI job, use the test that it prints.
 
-    With --schedules, tries random sequences of faults, and exits with code 1 if one breaks a rule.
+    With --schedules, also tries random sequences of faults, and exits with code 1 unless it passes.
     """
     from foundation_lab.experiments.models.files import reference_in
 
@@ -124,6 +128,7 @@ def fault_sweep(
         found = lab.fault_sweep(
             given,
             schedules=schedules,
+            clock_jumps=not no_clock_jumps,
             targets=targets or None,
             faults=[*map(_fault, faults)] if faults else None,
             durations=durations,
@@ -138,11 +143,13 @@ def fault_sweep(
         if as_json:
             facts = {name: getattr(found, name) for name in ("headline", "cautions", "interrupted")}
             if isinstance(found, lab.FaultSchedules):
-                print_json({**facts, "schedules": found.schedules, "rules": found.frame.to_dicts()})
+                tried = ("schedules", "single_faults", "longest_fault")
+                facts |= {name: getattr(found, name) for name in tried}
+                print_json({**facts, "passed": bool(found), "rules": found.frame.to_dicts()})
             else:
                 print_json({**facts, "faults": found.frame.to_dicts()})
         else:
-            print_blocks(found._blocks())
+            print_blocks(found._as_section())
     if found.interrupted and schedules is None:
         raise interrupted(folder)
     if found.interrupted:  # schedules are not saved, so there is nothing to resume
@@ -150,8 +157,8 @@ def fault_sweep(
     with reported():
         page = found.report(report or folder / "faults.html")
     say(f"note: Report saved to {page}")
-    if schedules is not None and not found:
-        raise typer.Exit(MISSED if found.frame.height else FAILED)
+    if isinstance(found, lab.FaultSchedules) and not found:
+        raise typer.Exit(FAILED if found._coverage.errors and not found.frame.height else MISSED)
 
 
 def _fault(text: str) -> Fault:

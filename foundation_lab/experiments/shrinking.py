@@ -47,7 +47,8 @@ class Shrunk(NamedTuple):
 
 def broken_at(defects: Iterable[Defect], rule: str) -> float | None:
     """Return what a `Breaks` returns for a run with these defects."""
-    times = (math.inf if each.time is None else each.time for each in defects if each.rule == rule)
+    broken = (each for each in defects if each.rule == rule and each.kind != "undecided")
+    times = (math.inf if each.time is None else each.time for each in broken)
     return min(times, default=None)
 
 

@@ -81,8 +81,11 @@ class Progress:
         if figure is not None:
             print(figure.text(), file=sys.stderr)  # noqa: T201
 
-    def update(self, done: float, total: float) -> None:
-        """Show that so much of the total is done, unless the last update was a moment ago."""
+    def update(self, done: float, total: float, text: str = "") -> None:
+        """Show that so much of the total is done, unless the last update was a moment ago.
+
+        A `text` replaces the two numbers.
+        """
         if not self.is_visible:
             return
         now = perf_counter()
@@ -91,8 +94,8 @@ class Progress:
         if now < self._due:
             return
         is_first = self._display is None  # it includes imports
-        text = f"{done:,.0f} of {total:,.0f} {self._unit}{self._remaining(now, done, total)}"
-        self._draw(min(done / total, 1) if total else 1, text)
+        text = text or f"{done:,.0f} of {total:,.0f} {self._unit}"
+        self._draw(min(done / total, 1) if total else 1, text + self._remaining(now, done, total))
         self._history.append((now, done))
         self._due = now + max(_PAUSE, 0 if is_first else _PAUSE_FACTOR * (perf_counter() - now))
 

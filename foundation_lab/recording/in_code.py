@@ -10,6 +10,8 @@ from foundation_lab.errors import UnknownName, users_frame
 from foundation_lab.recording.events import Events
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from foundation_lab.recording.recording import Recording
 
 _DIGEST_LENGTH: Final = 12
@@ -18,6 +20,9 @@ _mentioned: Final[WeakSet[Events]] = WeakSet()
 
 _unnamed: Final[deque[Events]] = deque(maxlen=4)
 """Keeps the latest recordings that have no variable, as in ``views.explore(lab.run(...))``."""
+
+_reruns: Final[deque[tuple[str, Callable[[], Events]]]] = deque(maxlen=100)
+"""The digests of the latest runs that were offered but not kept, and what makes each again."""
 
 
 class Code(NamedTuple):
@@ -41,11 +46,19 @@ def code_for(recording: Events) -> Code:
 
 def code_by_digest(recording: Events) -> Code:
     """Return code that gives this recording or raises an error."""
-    digest = recording.digest[:_DIGEST_LENGTH]
     _mentioned.add(recording)
-    return Code(
-        f"views.run_with_digest({digest!r})", "from foundation_lab.reporting import views; "
-    )
+    return _code(recording.digest)
+
+
+def code_for_rerun(digest: str, rerun: Callable[[], Events]) -> Code:
+    """Return code that gives the recording with a digest, which a function makes on demand."""
+    _reruns.appendleft((digest, rerun))
+    return _code(digest)
+
+
+def _code(digest: str) -> Code:
+    expression = f"views.run_with_digest({digest[:_DIGEST_LENGTH]!r})"
+    return Code(expression, "from foundation_lab.reporting import views; ")
 
 
 def keep_for(owner: object, digest: str) -> bool:
@@ -68,6 +81,7 @@ def run_with_digest(digest: str) -> Recording:
 
     Charts and views use this in the code that they offer, which therefore never opens another run.
     It finds the recordings that they showed in this process, and those in your global variables.
+    The run of a fault sweep's finding is made again.
 
     Raises:
         ValueError: If no such recording is in memory.
@@ -82,6 +96,9 @@ def run_with_digest(digest: str) -> Recording:
     """
     if (found := _find(digest)) is not None:
         return cast("Recording", found)  # no other subclass exists
+    for offered, rerun in _reruns:
+        if digest and offered.startswith(digest):
+            return cast("Recording", rerun())
     raise UnknownName(
         f"No recording with the digest {digest!r} is in memory. Load it or run it again, and "
         "assign it to a variable: run = lab.load(path)."

@@ -11,7 +11,16 @@ from foundation_lab._interface.interrupts import heeding_interrupts
 from foundation_lab._interface.suggestions import explains_options
 from foundation_lab.errors import ignoring_warnings
 from foundation_lab.experiments.experiment import Experiment, next_seeds
-from foundation_lab.experiments.fault_sweep.cells import STANDARD, Cell, Timing, cells_of, pairs_of
+from foundation_lab.experiments.fault_sweep.cells import (
+    STANDARD,
+    Cell,
+    Timing,
+    cells_of,
+    clock_jumps_for,
+    fitted,
+    pairs_of,
+    require_fit,
+)
 from foundation_lab.experiments.fault_sweep.regression import (
     GateCall,
     argument_for_model,
@@ -19,7 +28,8 @@ from foundation_lab.experiments.fault_sweep.regression import (
 )
 from foundation_lab.experiments.fault_sweep.result import FaultSweep
 from foundation_lab.experiments.fault_sweep.runner import Models, most_runs
-from foundation_lab.experiments.fault_sweep.schedules.menu import Kind, menu_of
+from foundation_lab.experiments.fault_sweep.schedules.habits import Dice
+from foundation_lab.experiments.fault_sweep.schedules.menu import clocks_in, menu_of
 from foundation_lab.experiments.fault_sweep.schedules.result import (
     FaultSchedules,
     cautions_on,
@@ -27,7 +37,7 @@ from foundation_lab.experiments.fault_sweep.schedules.result import (
 )
 from foundation_lab.experiments.fault_sweep.schedules.search import ScheduleSearch
 from foundation_lab.experiments.fault_sweep.script import Name
-from foundation_lab.experiments.fault_sweep.search import TOLERATED, VERDICTS, Finding
+from foundation_lab.experiments.fault_sweep.search import DEFECT, TOLERATED, VERDICTS, Finding
 from foundation_lab.experiments.fault_sweep.session import Session
 from foundation_lab.experiments.models.function import FunctionSource
 from foundation_lab.experiments.models.parameters import changes_in
@@ -40,7 +50,7 @@ from foundation_lab.units.formatting import count_text, printable
 from foundation_lab.units.quantities import seconds, whole
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Sequence
+    from collections.abc import Collection, Iterable, Mapping, Sequence
     from datetime import timedelta
 
     from foundation_lab.experiments.models.source import Runnable, Source
@@ -68,6 +78,7 @@ def fault_sweep(
     at_most: Limits | None = None,
     at_least: Limits | None = None,
     schedules: int | None = None,
+    clock_jumps: bool = True,
     targets: Iterable[str] | None = None,
     faults: Faults = None,
     durations: Iterable[float | str | timedelta] | None = None,
@@ -86,8 +97,9 @@ def fault_sweep(
     limit is still missed in the last quarter, a run of twice the length shows whether the system
     recovers by then.
 
-    With `schedules`, try random sequences of faults instead, and shrink each one that violates an
-    invariant, raises an exception or leaves a limit missed for good. No other lost work counts.
+    With `schedules`, also try random sequences of faults. The result then has each invariant that
+    is violated, each exception, and each limit that stays missed, with the fewest faults that were
+    found for it. No other lost work counts.
 
     Args:
         model: A scenario, a recording, or a model function that returns its simulation without
@@ -100,6 +112,8 @@ def fault_sweep(
             hundred faults per run, including splits of the network and delayed or duplicated
             messages. Services get a few. The last quarter of a run has none, or the last 40 % if
             there are limits.
+        clock_jumps: Whether the default faults with `schedules` include jumps of each `NodeClock`,
+            forward and backward by up to the length of the run.
         targets: Names of the components, agents or links to strike, for example to spare the
             agents that act as clients. Defaults to all components and agents.
         faults: The faults to try. Defaults to `Crash`, `Pause`, ``SlowDown(factor=10)``,
@@ -109,8 +123,8 @@ def fault_sweep(
             quarter of the run.
         pairs: Whether to also crash every two components whose crashes were tolerated alone. If
             you pass `faults`, each of them is paired instead.
-        seeds: Number of seeds, or the seeds themselves. Defaults to 3. Schedules take them in
-            turn, but by default each has a seed of its own.
+        seeds: Number of seeds, or the seeds themselves. Defaults to 3. Each single fault is tried
+            with all. Schedules take them in turn, but by default each has a seed of its own.
         each: Whether limits without a stream's name apply to each client end to end, as in `gate`.
         variant: Name of the scenario variant to run.
         overrides: Scenario values or function arguments to change in every run.
@@ -180,16 +194,24 @@ def fault_sweep(
     changes = () if source.function else changes_in(overrides)
     session = Session(experiment, models, first, call, chosen, (at_most, at_least), each, changes)
 
+    singles = STANDARD if given is None else given
     if schedules is None:
-        cells = cells_of(sim, STANDARD if given is None else given, names, timing, ladder)
+        cells = cells_of(sim, singles, names, timing, ladder)
+        require_fit(cells, timing)
         return _bisected(session, cells, pairs=pairs, pairs_any_fault=given is not None)
     count = whole("schedules", schedules)
     require_few_enough(1, count)
-    in_turn = next_seeds(first, count) if seeds is None else list(islice(cycle(chosen), count))
-    session.seeds = list(dict.fromkeys(in_turn))[:_SEEDS]
-    return _scheduled(
-        session, menu_of(sim, given, names), None if durations is None else ladder, in_turn
+    jumps = clock_jumps_for(timing) if clock_jumps and given is None else []
+    allowed = None if durations is None else ladder
+    search = ScheduleSearch(
+        Dice(menu_of(sim, given, names, jumps), timing, timing.last_quarter, allowed),
+        next_seeds(first, count) if seeds is None else list(islice(cycle(chosen), count)),
+        list(fitted(cells_of(sim, [*singles, *jumps], names, timing, ladder), timing)),
+        chosen,
     )
+    own = {"schedules": count, "targets": names, "durations": allowed, "each": each or None}
+    own |= {"seeds": None if seeds is None else wanted, "at_most": at_most, "at_least": at_least}
+    return _scheduled(session, search, clocks_in(sim) if jumps else None, own)
 
 
 def _bisected(
@@ -202,7 +224,7 @@ def _bisected(
     findings: list[Finding] = []
     with session.running(most_runs(cells, seeds) + for_pairs):
         _announce(session, cells)
-        runner = session.calibrated_runner(counts_lost_work=True)
+        runner = session.calibrated_runner(reports_lost_work=True)
         findings += runner.findings(cells, seeds, for_pairs)
         spare = {id(one.cell) for one in findings if one.verdict == TOLERATED}
         if twos := pairs_of([one for one in pairable if id(one) in spare]):
@@ -210,6 +232,8 @@ def _bisected(
             _announce(session, twos)
             findings += runner.findings(twos, seeds)
 
+    defects = [(one.probe, one.trial.digest) for one in findings if one.verdict == DEFECT]
+    session.pin_hash_seed(defects)
     by_cell = {id(finding.cell): finding for finding in findings}
     return FaultSweep(
         session.experiment.name,
@@ -226,24 +250,31 @@ def _bisected(
 
 
 def _scheduled(
-    session: Session, menu: Sequence[Kind], durations: Sequence[float] | None, seeds: Sequence[int]
+    session: Session,
+    search: ScheduleSearch,
+    clocks: Collection[str] | None,
+    arguments: Mapping[str, object],
 ) -> FaultSchedules:
-    """Try a random schedule with each seed."""
-    search = ScheduleSearch(menu, session.call.timing, durations, seeds)
+    """Make a search, given the `clocks` of the built model if they are to jump."""
     with session.running(search.most_runs):
-        search.run(session.calibrated_runner(counts_lost_work=False))
+        search.run(session.calibrated_runner(reports_lost_work=False), session.own_limits)
+    hits = [hit for hit in search.best.values() if hit.text and hit.digest is not None]
+    session.pin_hash_seed([(hit.probe, hit.digest) for hit in hits])
     rows = rows_of(search, session.call, session.limit_text)
+    without_jumps = None
+    if search.has_clock_jumps:
+        without_jumps = session.call.sweeping({**arguments, "clock_jumps": False})
     return FaultSchedules(
         session.experiment.name,
         rows,
         session.models,
         session.call,
-        schedules=search.tried,
         runs=session.experiment.finished_runs,
         interrupted=session.experiment.results.interrupted,
-        _planned=len(seeds),
-        _context=session.context(seeds[: search.tried]),
-        _cautions=[*session.cautions, *cautions_on(search, rows)],
+        _coverage=search.coverage,
+        _context=session.context([*session.seeds, *search.seeds[: search.coverage.schedules]]),
+        _cautions=[*session.cautions, *cautions_on(search, rows, clocks)],
+        _without_jumps=without_jumps,
     )
 
 

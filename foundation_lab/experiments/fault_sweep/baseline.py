@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Final
 
 from foundation_lab.analytics.run_figures.metrics import metric_named
 from foundation_lab.experiments.cautions.failed_runs import on_implausible_runs
+from foundation_lab.experiments.fault_sweep.trial import defects_in
 from foundation_lab.prose import Note, code
 from foundation_lab.recording.objectives import names
 from foundation_lab.units.formatting import first_few, printable, share_text
@@ -19,23 +20,19 @@ if TYPE_CHECKING:
     from foundation_lab.experiments.fault_sweep.criteria import Criteria
     from foundation_lab.experiments.fault_sweep.trial import Trial
 
-_NO_LIMITS: Final = Note(
+NO_LIMITS: Final = Note(
     "the model has no objectives, so only lost work and invariants count, and latency does not",
     "pass limits such as `at_most={'p99': '500ms'}`",
 )
 
 
 def calibrated(
-    criteria: Criteria,
-    passed: Sequence[Limit],
-    runs: Mapping[int, Outcome],
-    *,
-    counts_lost_work: bool,
+    criteria: Criteria, passed: Sequence[Limit], runs: Mapping[int, Outcome]
 ) -> tuple[Criteria, list[str]]:
     """Return criteria that the runs meet, with a caution on each that had to be adjusted.
 
     Only what the sweep has added by itself is adjusted: a general objective on a stream that it
-    was not written for, or the loss that a stream without a limit may have.
+    was not written for.
 
     Raises:
         ValueError: A run has a defect, or misses an objective or one of the `passed` limits.
@@ -49,7 +46,7 @@ def calibrated(
         and (names.split(limit.metric)[1], limit.value) not in asked
     ]
     for seed, trial in trials.items():
-        _require_pass(seed, trial, [*added, *(gap.limit for gap in trial.gaps)])
+        require_pass(seed, trial, [*added, *(gap.limit for gap in trial.gaps)])
 
     unmet = [limit for limit in added if any(limit in each.missed for each in trials.values())]
     cautions: list[str] = [
@@ -64,8 +61,14 @@ def calibrated(
         criteria, limits=tuple(each for each in criteria.limits if each not in unmet)
     )
     cautions[:0] = on_implausible_runs({"": list(runs.values())})
-    if not counts_lost_work:
-        return criteria, cautions
+    return criteria, cautions
+
+
+def allowing_usual_losses(
+    criteria: Criteria, runs: Mapping[int, Outcome]
+) -> tuple[Criteria, list[str]]:
+    """Return criteria that blame no fault for work that is lost anyway, with a caution on each."""
+    cautions: list[str] = []
     gaps = {gap.limit.metric: gap for run in runs.values() for gap in criteria.judge(run).gaps}
     for metric, gap in gaps.items():
         statement = f"{gap.statement} even without a fault"
@@ -77,19 +80,17 @@ def calibrated(
             criteria = replace(criteria, ignored=criteria.ignored | {metric})
             statement += ", so no fault is blamed for that"
         cautions.append(Note(statement, gap.advice))
-    for seed, run in runs.items():
-        _require_pass(seed, criteria.judge(run), [])
-    cautions += [] if passed or criteria.declared else [_NO_LIMITS]
     return criteria, cautions
 
 
 def require_complete(run: Outcome, seed: int) -> None:
     """Raise `ValueError` if a run without faults raised an exception or violated an invariant."""
-    if problem := run.error or next((each.text for each in run.defects), None):
+    if problem := run.error or next((each.text for each in defects_in(run)), None):
         raise _refusal(seed, f"{problem} Fix the model first.")
 
 
-def _require_pass(seed: int, trial: Trial, excused: Sequence[Limit]) -> None:
+def require_pass(seed: int, trial: Trial, excused: Sequence[Limit] = ()) -> None:
+    """Raise `ValueError` if a run without faults is broken, other than by `excused` limits."""
     if trial.defect:
         raise _refusal(seed, f"{trial.defect} Fix the model first.")
     if missed := [limit for limit in trial.missed if limit not in excused]:

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from msgspec.structs import replace
 
-from foundation_lab.faults import CacheFlush, Crash, LoadStep, Partition, Pause, SlowDown
+from foundation_lab.faults import CacheFlush, ClockSkew, Crash, LoadStep, Partition, Pause, SlowDown
 from foundation_lab.faults.injection import groups_of, schedule_faults
 from foundation_lab.faults.targets import names_for, targets_for, targets_named
 from foundation_lab.units.formatting import first_few
@@ -16,7 +16,7 @@ from foundation_lab.units.instants import reached
 from foundation_lab.units.quantities import seconds
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Sequence
+    from collections.abc import Iterable, Iterator, Sequence
     from datetime import timedelta
 
     from foundation_lab.faults import Fault
@@ -59,6 +59,11 @@ class Timing(NamedTuple):
     def start(self) -> float:
         """The start of a fault: after a sixth of the length, rounded to one digit."""
         return self.since + float(f"{(self.until - self.since) / 6:.1g}")
+
+    @property
+    def last_quarter(self) -> float:
+        """The start of the last quarter, by which every fault has ended."""
+        return self.until - self.quarter
 
     @property
     def doubled(self) -> float:
@@ -119,16 +124,43 @@ def cells_of(
     """Return a cell for each fault and each target that supports it, or the one that it names."""
     cells = []
     for given in faults:
-        fault, length = (
-            replace(given, service="", start=given.start or timing.start),
-            own_length(given),
-        )
+        fault = replace(given, service="", start=given.start or timing.start)
+        length = own_length(given)
         tried = durations if length is None else [length]
-        _require_time_to_recover(fault, tried[-1], timing)
         cells += [Cell(fault, (name,), tried) for name in targets_of(sim, given, targets)]
+    return cells
+
+
+def require_fit(cells: Sequence[Cell], timing: Timing) -> None:
+    """Raise `ValueError` unless there are cells, and each leaves time to recover."""
     if not cells:
         raise ValueError(NOTHING_TO_STRIKE)
-    return cells
+    for fault, _, durations in cells:
+        end = fault.start + durations[-1]
+        if not reached(end, now=timing.last_quarter):
+            raise ValueError(
+                f"A {fault.kind} fault from {fault.start:g} s to {end:g} s leaves no time to "
+                f"recover: it must end by {timing.last_quarter:g} s, before the last quarter of "
+                "the run. Pass a later until= or shorter durations=."
+            )
+
+
+def fitted(cells: Iterable[Cell], timing: Timing) -> Iterator[Cell]:
+    """Yield the cells without the durations that `require_fit` refuses."""
+    for cell in cells:
+        room = timing.last_quarter - cell.fault.start
+        if durations := [each for each in cell.durations if reached(each, now=room)]:
+            yield cell._replace(durations=durations)
+
+
+def clock_jumps_for(timing: Timing) -> list[Fault]:
+    """Return jumps of a clock in both directions.
+
+    One by the length of the run outlasts any lease that can expire within it. One by a tenth of
+    that sets the clock back to times that it has already shown.
+    """
+    length = timing.until - timing.since
+    return [ClockSkew(offset=each) for each in (length, -length, length / 10, -length / 10)]
 
 
 def pairs_of(tolerated: Sequence[Cell]) -> list[Cell]:
@@ -189,13 +221,3 @@ def own_length(fault: Fault) -> float | None:
     if 0 < length < math.inf:
         return length
     return 0.0 if fault.has_own_length else None
-
-
-def _require_time_to_recover(fault: Fault, duration: float, timing: Timing) -> None:
-    end, latest = fault.start + duration, timing.until - timing.quarter
-    if not reached(end, now=latest):
-        raise ValueError(
-            f"A {fault.kind} fault from {fault.start:g} s to {end:g} s leaves no time to recover: "
-            f"it must end by {latest:g} s, before the last quarter of the run. Pass a later until= "
-            "or shorter durations=."
-        )

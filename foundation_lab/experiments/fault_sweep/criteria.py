@@ -24,7 +24,7 @@ from foundation_lab.analytics.objectives.judge import TOO_LONG
 from foundation_lab.analytics.run_figures.outcome import LATENCY
 from foundation_lab.errors import UnknownName
 from foundation_lab.experiments.cautions.failed_runs import on_estimates
-from foundation_lab.experiments.fault_sweep.trial import Trial
+from foundation_lab.experiments.fault_sweep.trial import Trial, defects_in, open_rules_in
 from foundation_lab.prose import Note, code
 from foundation_lab.recording.objectives import names
 from foundation_lab.recording.objectives.declaring import Objective
@@ -44,7 +44,7 @@ _ByPeriod: TypeAlias = dict[str, list[float | None]]
 _STEADY_WORK: Final = 10
 """A stream with this many items in a period has none in another run only once in 20,000 times."""
 
-_EVENTS_WHILE_IDLE: Final = frozenset(
+EVENTS_WHILE_IDLE: Final = frozenset(
     event.event_name
     for event in (
         fault.Injected,
@@ -108,9 +108,11 @@ class Criteria:
 
     def judge(self, run: Outcome, usual: Outcome | None = None) -> Trial:
         """Return the verdict on a run with the `objectives`; `usual` is that without a fault."""
-        if run.error or run.defects:
-            is_violation = not run.error and run.defects[0].kind == "violation"
-            return Trial(run.digest, run.error or run.defects[0].text, is_violation)
+        if run.error:
+            return Trial(run.digest, run.error)
+        if defects := defects_in(run):
+            return Trial(run.digest, defects[0].text, defects[0].kind == "violation")
+        open_rules, run = open_rules_in(run), msgspec.structs.replace(run, defects=())
         own = [each for each in run.verdicts if _has_bounds(each)]
         # An objective with a period excuses the model's own faults, and not those of the sweep.
         general = tuple(each for each in own if (each.start, each.until) == (None, None))
@@ -140,7 +142,8 @@ class Criteria:
             missed={limit: text for limit, text in missed.items() if limit not in undecided},
             undecided=tuple(undecided),
             gaps=tuple(gap for gap in gaps if gap.limit not in undecided),
-            doubts=tuple(doubts),
+            open_rules=tuple(each.rule for each in open_rules),
+            doubts=(*(each.text for each in open_rules), *doubts),
             by_period=by_period,
             met_no_work=usual is not None and _has_same_work(run, usual),
         )
@@ -258,5 +261,5 @@ def _values_by_period(run: Outcome) -> _ByPeriod:
 def _has_same_work(run: Outcome, usual: Outcome) -> bool:
     """Return whether a fault changed no metric, prevented no event and added only its own."""
     after, before = Counter(run.events), Counter(usual.events)
-    has_same_events = after >= before and set(after - before) <= _EVENTS_WHILE_IDLE
+    has_same_events = after >= before and set(after - before) <= EVENTS_WHILE_IDLE
     return has_same_events and run.columns == usual.columns

@@ -15,19 +15,24 @@ if TYPE_CHECKING:
 class Meter:
     """Receives the progress of an `Experiment`, and passes it on without promising an end.
 
-    A bar shows the share of the work that is decided, and no remaining time. A callback gets the
-    most runs that the search can still come to, so its total never grows.
+    A bar shows the share of the work that is decided, or the remaining time if the search can
+    estimate its runs. A callback gets the most runs that the search can still come to, so its total
+    never grows.
     """
 
     def __init__(self, bar: Progress, callback: Callable[[int, int], object] | None) -> None:
         self._bar, self._callback = bar, callback
         self._done = 0
+        self._likely: int | None = None
         self._total: int | None = None
         self._text = "checking the model without faults"
         self._share: float | None = None
 
-    def expect(self, most_runs: int, text: str, share: float | None = None) -> None:
-        """Note the most runs that may follow, and how far the search is."""
+    def expect(
+        self, most_runs: int, text: str, share: float | None = None, *, likely: int | None = None
+    ) -> None:
+        """Note the most runs that may follow, and how far the search is or its `likely` runs."""
+        self._likely = None if likely is None else self._done + likely
         most = self._done + most_runs
         self._total = most if self._total is None else min(self._total, most)
         self._text, self._share = text, share
@@ -35,7 +40,11 @@ class Meter:
     def __call__(self, done: int, _planned: int) -> None:
         """Show that a run has finished."""
         self._done = done
-        self._bar.state(self._share, f"{self._text}, {count_text(done, 'run')}")
+        text = f"{self._text}, {count_text(done, 'run')}"
+        if self._likely is None:
+            self._bar.state(self._share, text)
+        else:
+            self._bar.update(done, max(done, self._likely), text)
         if self._callback is not None:
             self._callback(done, max(done, self._total or 0))
 

@@ -35,7 +35,6 @@ if TYPE_CHECKING:
     from foundation_lab.experiments.fault_sweep.search import Finding
     from foundation_lab.faults import Fault
 
-_OF_SCHEDULE: Final = "Faults that break the rule"
 _SPANS: Final = {"name": pl.String, "state": pl.String, "start": pl.Float64, "duration": pl.Float64}
 
 _COLOURS: Final = {
@@ -62,7 +61,7 @@ def bar_chart(found: FaultSweep) -> Chart:
     """
     title = named(found.name, "outcome by duration of the fault")
     if not found._findings:
-        return empty_chart(title, found.headline)
+        return marked_if_partial(empty_chart(title, found.headline), is_interrupted=True)
     notes = list(found.cautions[: found.interrupted])
     findings = first(found._findings, _MOST_BARS, "faults", notes)
     steps = sorted({duration for each in findings for duration in each.cell.durations})
@@ -103,11 +102,11 @@ def bar_chart(found: FaultSweep) -> Chart:
 
 
 def timeline(
-    faults: Sequence[Fault], timing: Timing, finding: str, broken_at: float = math.inf
+    title: str, faults: Sequence[Fault], timing: Timing, finding: str, broken_at: float = math.inf
 ) -> Chart:
     """Return the chart of `FaultSchedules.plot`, with a lane for each place that is struck."""
     if not faults:
-        return empty_chart(_OF_SCHEDULE, finding)
+        return empty_chart(title, finding)
     rows = [
         (place_of(each), wording.fault_text(each), each.start, own_length(each)) for each in faults
     ]
@@ -118,7 +117,7 @@ def timeline(
         end = max(end, broken_at)
     colours = dict.fromkeys(spans["state"], GREY) | colours_of(spans["state"])
     time = Timeline(Clock(), (timing.since, end + _MARGIN * (end - timing.since)))
-    chart = lanes(_OF_SCHEDULE, time, spans, colours, finding=plain(finding), incidents=False)
+    chart = lanes(title, time, spans, colours, finding=plain(finding), incidents=False)
     if not math.isfinite(broken_at):
         return chart
     (at,) = time.at([broken_at])

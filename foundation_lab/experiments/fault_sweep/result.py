@@ -4,33 +4,28 @@ from __future__ import annotations
 
 from dataclasses import KW_ONLY, dataclass
 from functools import cached_property
-from operator import index
-from typing import TYPE_CHECKING, Final, TypeVar
+from typing import TYPE_CHECKING, Final
 
 import polars as pl
 
-from foundation_lab.documents.blocks import Listing, Paragraph, Section
 from foundation_lab.documents.frames import with_units
-from foundation_lab.documents.result import Result
-from foundation_lab.experiments.display import figure_of, named
+from foundation_lab.experiments.display import named
 from foundation_lab.experiments.fault_sweep import wording
+from foundation_lab.experiments.fault_sweep.findings import Lead, WithFindings, row_of
 from foundation_lab.experiments.fault_sweep.search import TOLERATED
-from foundation_lab.units.formatting import count_text
 from foundation_lab.units.values import SECONDS
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from foundation_lab.charts.drawing.chart import Chart
-    from foundation_lab.documents.blocks import Block, Context
+    from foundation_lab.documents.blocks import Context
     from foundation_lab.documents.card import Card
     from foundation_lab.experiments.fault_sweep.cells import Cell
     from foundation_lab.experiments.fault_sweep.regression import GateCall
     from foundation_lab.experiments.fault_sweep.runner import Models
     from foundation_lab.experiments.fault_sweep.search import Finding
     from foundation_lab.recording.recording import Recording
-
-_T = TypeVar("_T")
 
 _SCHEMA: Final = {
     **dict.fromkeys(("target", "fault", "verdict"), pl.String),
@@ -44,7 +39,7 @@ _SCHEMA: Final = {
 
 
 @dataclass(frozen=True, repr=False, eq=False)
-class FaultSweep(Result):
+class FaultSweep(WithFindings):
     """The result of `lab.fault_sweep`. It is truthy if every fault was tried and tolerated.
 
     Attributes:
@@ -73,7 +68,8 @@ class FaultSweep(Result):
         - `target`, `fault`, `start`, `parameters`: the component (a pair is joined by `` + ``),
           the kind of fault, when it starts, and its settings, such as ``factor=10``.
         - `verdict`: ``tolerated``, ``limit missed``, ``not recovered``, ``defect`` for a violated
-          invariant or an exception, or ``no verdict`` if only a drain could have decided.
+          invariant or an exception, or ``no verdict`` if only a drain, or a check
+          with a larger budget, could have decided.
         - `breaks_at`, `stays_down_at`, `defect_at`: the shortest duration in seconds that breaks a
           limit or an invariant, that is permanent, and that causes a defect. Each is null if no
           duration does, and 0 for a fault without a duration.
@@ -136,29 +132,14 @@ class FaultSweep(Result):
     def _title(self) -> str:
         return named(self.name, "fault sweep")
 
-    def _blocks(self) -> Sequence[Block]:
-        blocks = self._card.blocks(figure_of(self._chart, self.name))
-        return with_test(blocks, self.frame["test"].drop_nulls().to_list())
+    @property
+    def _lead(self) -> Lead | None:
+        if not self._findings or not (trial := self._findings[0].trial).defect:
+            return None
+        return Lead("explain", self._findings[0].probe, trial.digest, raises=trial.digest is None)
 
     def _chart(self) -> Chart:
         """Return a bar for each fault, which `lab.plot` draws."""
         from foundation_lab.experiments.fault_sweep.plot import bar_chart  # noqa: PLC0415  (slow)
 
         return bar_chart(self)
-
-
-def row_of(rows: Sequence[_T], row: int) -> _T:
-    """Return what stands behind a row of a frame."""
-    if not -len(rows) <= index(row) < len(rows):
-        raise IndexError(
-            f"row={row} is out of range. The frame has {count_text(len(rows), 'row')}."
-        )
-    return rows[row]
-
-
-def with_test(blocks: Sequence[Block], tests: Sequence[str]) -> list[Block]:
-    """Return blocks, followed by the first test if there is one."""
-    if not tests:
-        return list(blocks)
-    test: list[Block] = [Paragraph(["this test repeats the first row"]), Listing(tests[0])]
-    return [*blocks, Section("Regression test", test)]

@@ -1,4 +1,4 @@
-"""Writes a call of `lab.gate` as code that runs as it is pasted, with its imports.
+"""Writes calls of `lab` as code that runs as it is pasted, with its imports.
 
 `faults.as_code` writes the text that recordings store, which names classes that are not public.
 """
@@ -12,11 +12,13 @@ from collections import defaultdict
 from datetime import date, timedelta
 from enum import Enum
 from pathlib import Path
+from textwrap import indent
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import msgspec
 
 from foundation_lab.distributions.from_scipy import is_scipy
+from foundation_lab.errors import SimulationFailed
 from foundation_lab.experiments.arguments import scalar, secrets_in
 from foundation_lab.faults import Fault
 from foundation_lab.faults.as_code import argument_code, arguments_of
@@ -27,6 +29,9 @@ if TYPE_CHECKING:
 
 _PACKAGE: Final = "foundation_lab"
 _LONGEST_LINE: Final = 100
+
+RANDOM: Final = "random"
+"""Stands for the hash seed of this process, which no other process can get."""
 
 
 class NoCode(Exception):
@@ -59,16 +64,66 @@ class Script:
     def __init__(self) -> None:
         self._imports: dict[str | None, set[str]] = defaultdict(set, {_PACKAGE: {"lab"}})
 
-    def asserting_gate(self, model: object, arguments: Mapping[str, Any]) -> str:
-        """Return the imports and the assertion. A long one has a line for each fault."""
-        texts = {name: self.code(value) for name, value in arguments.items()}
+    def asserting_gate(
+        self, model: object, arguments: Mapping[str, Any], hash_seed: str | None = None
+    ) -> str:
+        """Return a test, which makes its runs with any `hash_seed` or else fails."""
+        if hash_seed == RANDOM:
+            call = self._call("assert lab.gate", model, {**arguments, "workers": 0})
+            return self._with_imports(self._requiring(hash_seed), call)
+        call = self._call("assert lab.gate", model, arguments)
+        if hash_seed is None:
+            return self._with_imports(call)
+        patch, environ = self.code(Name("patch", "unittest.mock")), self.code(Name("environ", "os"))
+        block = f"with {patch}.dict({environ}, PYTHONHASHSEED={hash_seed!r}):  # for the workers"
+        return self._with_imports(block, indent(call, "    "))
+
+    def analysing_run(
+        self,
+        analysis: str,
+        model: object,
+        arguments: Mapping[str, Any],
+        hash_seed: str | None,
+        *,
+        raises: bool,
+    ) -> str:
+        """Return a program that makes a run, and prints the result of a function of `lab`."""
+        lines = [self._call("run = lab.run", model, arguments)]
+        if raises:
+            failure = self.code(Name.of(SimulationFailed))
+            handler = f"except {failure} as error:\n    run = error.recording"
+            lines = ["try:", indent(lines[0], "    "), handler]
+        if hash_seed is not None:
+            lines.insert(0, self._requiring(hash_seed))
+        return self._with_imports(*lines, f"print(lab.{analysis}(run))")
+
+    def sweeping(self, model: object, arguments: Mapping[str, Any]) -> str:
+        """Return a program that prints a fault sweep."""
+        call = self._call("found = lab.fault_sweep", model, arguments)
+        return self._with_imports(call, "print(found)")
+
+    def _requiring(self, hash_seed: str) -> str:
+        """Return an assertion that the process has a hash seed."""
+        if hash_seed == RANDOM:
+            advice = "This needs the process that found it. Sort the sets, and search again."
+            return f"assert hash('seed') == {hash('seed')}, (\n    {advice!r}\n)"
+        environ = self.code(Name("environ", "os"))
+        advice = f"Start Python with PYTHONHASHSEED={hash_seed}."
+        return f"assert {environ}.get('PYTHONHASHSEED') == {hash_seed!r}, {advice!r}"
+
+    def _call(self, start: str, model: object, arguments: Mapping[str, Any]) -> str:
+        """Return a call. A long one has a line for each argument, and for each fault."""
+        texts = {name: self._code_or_name(name, value) for name, value in arguments.items()}
+        call = ", ".join([self.code(model), *(f"{name}={text}" for name, text in texts.items())])
+        if len(f"{start}({call})") <= _LONGEST_LINE:
+            return f"{start}({call})"
+        if len(arguments.get("inject", ())) > 1:
+            faults = "".join(f"        {self.code(each)},\n" for each in arguments["inject"])
+            texts["inject"] = f"[\n{faults}    ]"
         parts = [self.code(model), *(f"{name}={text}" for name, text in texts.items())]
-        call = f"assert lab.gate({', '.join(parts)})"
-        if len(call) > _LONGEST_LINE:
-            if len(arguments["inject"]) > 1:
-                faults = "".join(f"        {self.code(each)},\n" for each in arguments["inject"])
-                parts[1] = f"inject=[\n{faults}    ]"
-            call = "assert lab.gate(\n" + "".join(f"    {part},\n" for part in parts) + ")"
+        return f"{start}(\n" + "".join(f"    {part},\n" for part in parts) + ")"
+
+    def _with_imports(self, *lines: str) -> str:
         given = sorted(self._imports.pop(None, ()))
         imports = [
             f"from {module} import {', '.join(sorted(names))}"
@@ -76,7 +131,7 @@ class Script:
         ]
         if given:
             imports.append(f"# Define {', '.join(given)} as for the fault sweep.")
-        return "\n".join([*imports, "", call])
+        return "\n".join([*imports, "", *lines])
 
     def code(self, value: Any) -> str:
         """Return an expression for a value, or raise `NoCode`."""
@@ -141,6 +196,9 @@ class Script:
             return self.code([list(group) for group in value])
         if name not in SCHEDULE and secrets_in(name, value):
             return self.code(Name(name))
+        return self._code_or_name(name, value)
+
+    def _code_or_name(self, name: str, value: object) -> str:
         try:
             return self.code(value)
         except NoCode:

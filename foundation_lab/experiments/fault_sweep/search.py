@@ -128,7 +128,7 @@ class Search:
         if not broken:
             trials = yield from self._run(durations[-1], self._seeds)
             unknown: _Failed = {
-                seed: one.undecided for seed, one in trials.items() if one.undecided
+                seed: one.undecided for seed, one in trials.items() if one.is_undecided
             }
             return self._finding(UNDECIDED if unknown else TOLERATED, durations[-1], unknown)
         breaks_at = yield from self._bisect(self._breaks, durations)
@@ -253,7 +253,7 @@ class Search:
 
     def _doubts_on(self, verdict: str, at: float, failed: _Failed) -> Iterator[str]:
         for (duration, _, _), trial in self._trials.items():
-            if verdict == TOLERATED or (trial.undecided and duration <= at):
+            if verdict == TOLERATED or (trial.is_undecided and duration <= at):
                 yield from trial.doubts
         if verdict == MISSED and self._is_unconfirmed:
             yield _UNCONFIRMED

@@ -11,6 +11,7 @@ from foundation_lab.analytics.run_figures.metrics import metric_named
 from foundation_lab.experiments.display import context_of
 from foundation_lab.experiments.fault_sweep import baseline
 from foundation_lab.experiments.fault_sweep.criteria import Criteria
+from foundation_lab.experiments.fault_sweep.hash_seeds import DEPENDS_ON_HASHES, needed_hash_seed
 from foundation_lab.experiments.fault_sweep.meter import Meter
 from foundation_lab.experiments.fault_sweep.runner import Runner
 from foundation_lab.experiments.fault_sweep.search import Probe
@@ -47,6 +48,7 @@ class Session:
         each: The argument of that name.
         changes: The overrides of a scenario, in words.
         cautions: What the runs without a fault have shown.
+        own_limits: The limits that the user or the model has set, as those runs meet them.
     """
 
     experiment: Experiment
@@ -58,6 +60,7 @@ class Session:
     each: bool
     changes: Sequence[str]
     cautions: Sequence[str] = ()
+    own_limits: Sequence[Limit] = ()
 
     def __post_init__(self) -> None:
         progress = self.experiment.progress
@@ -78,8 +81,11 @@ class Session:
             self._meter.finish()
         self.models = replace(self.models, hash_seed=self.experiment.hash_seed)
 
-    def calibrated_runner(self, *, counts_lost_work: bool) -> Runner:
-        """Check the model without faults, and return the runner for those with faults."""
+    def calibrated_runner(self, *, reports_lost_work: bool) -> Runner:
+        """Check the model without faults, and return the runner for those with faults.
+
+        The runner counts lost work in any case, since it shows which faults need a closer look.
+        """
         self.experiment.run({self.first: self.seeds[:1]})
         sample = self.first.outcomes[self.seeds[0]]
         baseline.require_complete(sample, self.seeds[0])
@@ -89,11 +95,27 @@ class Session:
         runner = Runner(self.experiment, self.models, self.call.timing, criteria, self._meter)
         usual = runner.outcomes([Probe((), seed) for seed in self.seeds])
         by_seed = dict(zip(self.seeds, usual, strict=True))
-        runner.criteria, self.cautions = baseline.calibrated(
-            criteria, limits, by_seed, counts_lost_work=counts_lost_work
-        )
+        criteria, self.cautions = baseline.calibrated(criteria, limits, by_seed)
+        self.own_limits = list(dict.fromkeys([*criteria.limits, *criteria.declared]))
+        runner.criteria, on_losses = baseline.allowing_usual_losses(criteria, by_seed)
+        if reports_lost_work:
+            for seed, run in by_seed.items():
+                baseline.require_pass(seed, runner.criteria.judge(run))
+            self.cautions += on_losses
+            if not (limits or criteria.declared):
+                self.cautions.append(baseline.NO_LIMITS)
+        else:  # a target that some seed lacks must not end a search for schedules
+            self.experiment.ends_on_refusal = False
         self.call = replace(self.call, declared=criteria.declared, has_rules=bool(sample.rules))
         return runner
+
+    def pin_hash_seed(self, defects: Sequence[tuple[Probe, str | None]]) -> None:
+        """Give the tests a hash seed if some runs with defects, each with any digest, need one."""
+        if self.experiment.results.interrupted:
+            return
+        if (hash_seed := needed_hash_seed(self.models, defects)) is not None:
+            self.call = replace(self.call, hash_seed=hash_seed)
+            self.cautions = [*self.cautions, DEPENDS_ON_HASHES]
 
     def context(self, seeds: Sequence[int]) -> Context:
         """Return the model, its setting, the runs so far, and the limits as the user wrote them."""

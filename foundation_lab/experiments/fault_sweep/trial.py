@@ -11,6 +11,8 @@ from foundation_lab.recording.objectives import names
 if TYPE_CHECKING:
     from foundation_lab.analytics.judging.limits import Limit
     from foundation_lab.analytics.judging.lost_work import Gap
+    from foundation_lab.analytics.run_figures.outcome import Outcome
+    from foundation_lab.recording.schema import Defect
 
 _OF_THE_END: Final = ("in_flight", "still_waiting", "items_left")
 """These metrics describe the end of a run, so they show a recovery without any period."""
@@ -26,6 +28,7 @@ class Trial:
         is_violation: Whether the defect is a violated invariant, and not a bug.
         missed: The limits, objectives and `gaps` that it missed, each with the observed value.
         undecided: The limits that it may have missed, which only a drain could have shown.
+        open_rules: The rules whose check has no verdict. The first of the `doubts` says why.
         gaps: A gate's cautions on work that was lost where no limit covers it.
         doubts: Other cautions, which decide no verdict.
         by_period: The value of each metric for the work that started in each period.
@@ -37,6 +40,7 @@ class Trial:
     is_violation: bool = False
     missed: dict[Limit, str] = field(default_factory=dict)
     undecided: tuple[Limit, ...] = ()
+    open_rules: tuple[str, ...] = ()
     gaps: tuple[Gap, ...] = ()
     doubts: tuple[str, ...] = ()
     by_period: dict[str, list[float | None]] = field(default_factory=dict)
@@ -46,6 +50,11 @@ class Trial:
     def is_broken(self) -> bool:
         """Whether a gate with these limits would fail, or warn of lost work."""
         return bool(self.missed or self.defect)
+
+    @property
+    def is_undecided(self) -> bool:
+        """Whether a limit or a rule has no verdict."""
+        return bool(self.undecided or self.open_rules)
 
     def misses_by_period(self, limit: Limit) -> list[bool]:
         """Return whether a limit is missed in each period; nothing if it applies to none."""
@@ -70,6 +79,16 @@ class Trial:
         values = self.by_period.get(limit.metric, [None])
         distances = [abs(value - limit.value) for value in values if value is not None]
         return len(distances) == len(values) and all(b < a for a, b in pairwise(distances))
+
+
+def defects_in(run: Outcome) -> list[Defect]:
+    """Return what a run has certainly broken."""
+    return [each for each in run.defects if each.kind != "undecided"]
+
+
+def open_rules_in(run: Outcome) -> list[Defect]:
+    """Return the rules that a run may have broken, because their checks came to no verdict."""
+    return [each for each in run.defects if each.kind == "undecided"]
 
 
 def misses_beyond(limit: Limit, trial: Trial | None, baseline: Trial | None) -> list[bool]:

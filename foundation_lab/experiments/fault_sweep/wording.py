@@ -6,10 +6,13 @@ from collections import Counter
 from textwrap import shorten
 from typing import TYPE_CHECKING, Final
 
+from msgspec.structs import replace
+
 from foundation_lab.documents.blocks import KeyFigure
 from foundation_lab.documents.card import Card
 from foundation_lab.documents.cells import OutOf, Phrase, Strong, Worded
 from foundation_lab.documents.table import Column, Table
+from foundation_lab.experiments.fault_sweep.script import Script
 from foundation_lab.experiments.fault_sweep.search import (
     DEFECT,
     DOWN,
@@ -22,6 +25,7 @@ from foundation_lab.faults.fault import SCHEDULE
 from foundation_lab.prose import Note, code, plain, sentence, statement_of
 from foundation_lab.recording.fault_names import name_faults, noun_of_fault
 from foundation_lab.recording.objectives import names
+from foundation_lab.recording.schema import without_preamble
 from foundation_lab.recording.texts.secrets import without_secrets
 from foundation_lab.units.formatting import count_text, duration_text, first_few
 from foundation_lab.units.values import COUNT, SECONDS, TEXT
@@ -29,7 +33,7 @@ from foundation_lab.units.values import COUNT, SECONDS, TEXT
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
-    from foundation_lab.experiments.fault_sweep.cells import Cell
+    from foundation_lab.experiments.fault_sweep.cells import Cell, Timing
     from foundation_lab.experiments.fault_sweep.result import FaultSweep
     from foundation_lab.experiments.fault_sweep.search import Finding
     from foundation_lab.faults import Fault
@@ -58,8 +62,8 @@ def card_of(found: FaultSweep) -> Card:
     """Return the faults that break the model; the tolerated ones are only counted."""
     findings = found._findings
     broken = [each for each in findings if each.verdict != TOLERATED]
-    lines = [each.trial.defect for each in broken[:1] if each.trial.defect]
-    idle = _on_idle_targets(findings)
+    lines = [without_preamble(each.trial.defect) for each in broken[:1] if each.trial.defect]
+    idle = _on_idle_targets(findings, found._call.timing)
     tested_nothing = all(each.met_no_work for each in findings)
     cautions = [*_on_interruption(found), *found._cautions, *_doubts(findings)]
     if not tested_nothing:
@@ -176,13 +180,16 @@ def _effect(first: Finding, found: FaultSweep) -> str:
         missed = f"loses work that no limit covers ({metrics})"
         if all(names.split(metric)[1] == "max" for metric in gaps):
             missed = f"freezes closed-loop users, who send nothing meanwhile ({metrics})"
+    undecided = f"the limit on {metrics}"
+    if first.trial.open_rules:
+        undecided = code(first.trial.open_rules[0])
     effect = {
         DEFECT: "violates an invariant"
         if first.trial.is_violation
         else "exposes a bug in the model",
         DOWN: f"leaves the system not recovered by {duration_text(found._call.timing.doubled)}",
         MISSED: missed,
-        UNDECIDED: f"leaves the limit on {metrics} without a verdict",
+        UNDECIDED: f"leaves {undecided} without a verdict",
     }[first.verdict]
     length = f" lasting {duration_text(first.duration)}" if first.duration else ""
     return f"{name_of(first.cell)}{length} {effect}"
@@ -251,12 +258,15 @@ def _doubts(findings: Sequence[Finding]) -> Iterator[str]:
             yield Note(f"{statement}: {statement_of(reason)}", getattr(reason, "advice", ""))
 
 
-def _on_idle_targets(findings: Sequence[Finding]) -> list[str]:
+def _on_idle_targets(findings: Sequence[Finding], timing: Timing) -> list[str]:
     idle = [each for each in findings if each.met_no_work]
+    if not idle:
+        return []
     statement = f"{count_text(len(idle), 'tolerated fault')} met no work: {_names(idle)}"
-    return (
-        [Note(statement, "to try another time, pass `faults=[Crash(start=...)]`")] if idle else []
-    )
+    # After half of the run, the longest of the usual durations still leaves time to recover.
+    later = replace(idle[0].cell.fault, start=(timing.since + timing.until) / 2)
+    example = without_secrets(Script().code([later]))
+    return [Note(statement, f"to try another time, pass {code(f'faults={example}')}")]
 
 
 def _names(findings: Sequence[Finding]) -> str:

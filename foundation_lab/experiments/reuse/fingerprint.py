@@ -118,6 +118,7 @@ class Fingerprint:
         environment: The environment variables that the user's functions name, with their values.
         unchecked: For each thing that the digest does not cover, the reason and a remedy.
         caches: The `cached_results` of the user's cached functions.
+        uses_hashes: Whether it has a set, or code that may make one or call `hash`.
     """
 
     digest: str = ""
@@ -126,6 +127,7 @@ class Fingerprint:
     environment: dict[str, str] = field(default_factory=dict)
     unchecked: list[str] = field(default_factory=list)
     caches: dict[Variable, dict[bytes, bytes]] = field(default_factory=dict)
+    uses_hashes: bool = False
 
     def __or__(self, other: Fingerprint) -> Fingerprint:
         """Return the fingerprint of two values together. The first one's variables count."""
@@ -136,6 +138,7 @@ class Fingerprint:
             self.environment | other.environment,
             self.unchecked + other.unchecked,
             other.caches | self.caches,
+            self.uses_hashes or other.uses_hashes,
         )
 
 
@@ -306,6 +309,7 @@ class _Hasher:
             parts = []
         if kind in {set, frozenset}:
             parts.sort()
+            self._graph.found.uses_hashes = True
         content = b"".join(parts)
         return hashlib.sha256(kind.__name__.encode() + content).digest()
 
@@ -425,6 +429,7 @@ class _Hasher:
         module = str(namespace.get("__name__"))
         uses = Uses(function)
         self.is_rewritten |= uses.is_rewritten
+        self._graph.found.uses_hashes |= uses.uses_hashes
         for name in uses.variables:
             value = namespace.get(name, MISSING)
             self._graph.reach_global(namespace, Variable(module, name), value)

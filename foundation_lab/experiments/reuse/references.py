@@ -34,6 +34,9 @@ _READERS_OF_PATHLIB: Final = frozenset({"read_text", "read_bytes"})
 _PYTEST_ASSERTIONS: Final = "@pytest_ar"
 """A name in functions whose assertions pytest has rewritten."""
 
+_USES_HASHES: Final = frozenset({"set", "frozenset", "hash", "keys"})
+"""The keys of a dict give a set in ``a.keys() - b``."""
+
 
 class Uses:
     """The names in a function and its inner functions.
@@ -48,6 +51,7 @@ class Uses:
         self._imports: list[str] = []
         self._names: set[str] = set()
         self._texts: set[str] = set()
+        self._builds_set = False
         self._add(function.__code__)
         self._values = [self._namespace.get(name) for name in self.variables]
         self._values += enclosed_by(function).values()
@@ -61,6 +65,11 @@ class Uses:
     def reads_arguments(self) -> bool:
         """Whether it may read the arguments of the program."""
         return self._names_any(_READS_ARGUMENTS)
+
+    @property
+    def uses_hashes(self) -> bool:
+        """Whether it may make a set or call `hash`, which differ between processes."""
+        return self._builds_set or self._names_any(_USES_HASHES)
 
     def imports(self) -> list[str]:
         """Return the names of the modules that it may import."""
@@ -105,6 +114,7 @@ class Uses:
 
     def _add(self, code: CodeType) -> None:
         self._names.update(code.co_names)
+        self._builds_set |= dis.opmap["BUILD_SET"] in code.co_code[::2]
         operands: list[Any] = []
         for instruction in _instructions_of(code):
             name = instruction.argval

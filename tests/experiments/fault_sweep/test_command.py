@@ -65,6 +65,7 @@ def test_schedule_that_breaks_a_rule_fails_the_command(bug, tmp_path):
     done = command_line(*arguments, folder=tmp_path)
     answer = json.loads(done.stdout)
     assert (done.returncode, answer["schedules"], len(answer["rules"])) == (bug, 20, bug)
+    assert (answer["passed"], answer["single_faults"]) == (not bug, 8)
     assert (tmp_path / "runs/till-faults/faults.html").exists()
     for rule in answer["rules"]:
         assert repr(model) in rule["test"]
@@ -74,7 +75,7 @@ def test_schedule_that_breaks_a_rule_fails_the_command(bug, tmp_path):
     ("trouble", "code", "headline"),
     [
         ("raise KeyboardInterrupt", 130, "Partial result of an interrupted search: no rule"),
-        ("1 / 0", 3, "No rule was broken in 4 of 5 schedules"),
+        ("1 / 0", 3, "No rule was broken in 4 of 5 schedules and"),
     ],
 )
 def test_incomplete_search_does_not_succeed(trouble, code, headline, tmp_path):

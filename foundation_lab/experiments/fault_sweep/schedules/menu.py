@@ -8,6 +8,7 @@ from foundation_lab.agents import Network
 from foundation_lab.experiments.fault_sweep.cells import NOTHING_TO_STRIKE, STANDARD, targets_of
 from foundation_lab.faults import Crash, Duplication, Latency, Partition, SlowDown
 from foundation_lab.faults.injection import groups_of
+from foundation_lab.simulation.node_clock import NodeClock
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -15,7 +16,7 @@ if TYPE_CHECKING:
     from foundation_lab.faults import Fault
     from foundation_lab.simulation.engine import Simulation
 
-Family: TypeAlias = Literal["network", "agents", "services"]
+Family: TypeAlias = Literal["network", "agents", "services", "clocks"]
 Shape: TypeAlias = Literal["target", "split", "cut", "link"]
 """What a fault strikes: its victim, the links between the victim's side and the other, both
 directions between the victim and one peer, or one direction."""
@@ -48,9 +49,15 @@ class Kind(NamedTuple):
 
 
 def menu_of(
-    sim: Simulation, faults: Sequence[Fault] | None, targets: Sequence[str] | None
+    sim: Simulation,
+    faults: Sequence[Fault] | None,
+    targets: Sequence[str] | None,
+    jumps: Sequence[Fault],
 ) -> list[Kind]:
-    """Return the kinds for the user's `faults`, or else for the standard ones."""
+    """Return the kinds for the user's `faults` or else the standard ones, and for any `jumps`.
+
+    The first jump stands for all, since each fault of a schedule draws its own size.
+    """
     networks = [each.addresses for each in sim.components.values() if isinstance(each, Network)]
     agents = {name for addresses in networks for name in addresses}
     menu: list[Kind] = []
@@ -66,9 +73,15 @@ def menu_of(
             continue
         for addresses in networks:
             menu += _kinds_for_agents(fault, tuple(name for name in names if name in addresses))
+    menu += [Kind(jump, tuple(targets_of(sim, jump, targets)), "clocks") for jump in jumps[:1]]
     if not any(kind.victims for kind in menu):
         raise ValueError(NOTHING_TO_STRIKE)
     return [kind for kind in menu if kind.victims]
+
+
+def clocks_in(sim: Simulation) -> list[str]:
+    """Return the names of the clocks that a simulation has so far."""
+    return [each.name for each in sim.components.values() if isinstance(each, NodeClock)]
 
 
 def _kinds_for_agents(fault: Fault, peers: tuple[str, ...]) -> Iterator[Kind]:

@@ -63,7 +63,8 @@ def test_planted_bug_is_shrunk_to_the_faults_that_it_needs(model, schedules):
 def test_correct_twin_passes(model, schedules):
     found = searched(model, schedules)
     assert (bool(found), found.schedules, found.frame.height) == (True, schedules, 0)
-    assert found.headline == f"No rule was broken in {schedules} schedules."
+    tried = f"{schedules} schedules and {found.single_faults} single faults"
+    assert found.headline == f"No rule was broken in {tried}."
     assert not found.cautions
 
 
@@ -72,7 +73,6 @@ def test_printed_test_fails_until_the_bug_is_fixed(found):
         exec(found.frame["test"][0].replace("until=", "workers=0, until="), {})
     assert gate_of(found, till=lambda seed, bug: till(seed))
     assert found.frame["test"][0] in str(found)
-    assert "lab.explain(result.recording(0))" in str(found)
     assert "shop.charged(order=" in str(found)
 
 
@@ -180,6 +180,7 @@ def test_exception_is_a_rule():
 def test_limit_counts_only_if_the_system_does_not_recover():
     found = searched(kiosk, 6, **ERRORS)
     assert found.frame.select("rule", "faults").rows() == [("web.error_rate at most 2 %", 1)]
+    assert found.frame["single_faults"].item() > 0
     assert "not recovered by 40 s" in found.headline
     assert found.recording(0).facts.until == 40
     assert not gate_of(found)
@@ -290,11 +291,11 @@ def test_hit_that_does_not_replay_is_reported():
 
     def moody(seed=1):
         sim = bank(seed, patience=99)
-        if next(calls) == 6:
+        if next(calls) == 5:
             sim.call_at(0.1, lambda: sim.telemetry.emit("bank.charged_twice"))
         return sim
 
-    found = searched(moody, 4)
+    found = searched(moody, 4, faults=[fl.Pause()], seeds=1)
     assert not found
     assert "did not do so again" in found.cautions[0]
 
@@ -302,7 +303,7 @@ def test_hit_that_does_not_replay_is_reported():
 @pytest.mark.parametrize("is_shrinking", [False, True])
 def test_ctrl_c_keeps_what_was_found(found, is_shrinking):
     def ctrl_c(done, total):
-        if done == (found.runs - 1 if is_shrinking else 6):
+        if done == (found.runs - 1 if is_shrinking else 4 + 8 * 3 + 2):
             raise KeyboardInterrupt
 
     with pytest.warns(RunInterrupted) as warned:
@@ -319,7 +320,8 @@ def test_ctrl_c_keeps_what_was_found(found, is_shrinking):
         assert not some.frame["minimal"].item()
         assert breaks(till, some.frame["seed"].item(), some.schedule(0))
     else:
-        assert "2 of 20 schedules" in some.headline
+        assert "2 of 20 schedules and 8 single faults" in some.headline
+        assert some._chart().title.startswith("Partial result")
 
 
 def test_total_of_the_progress_never_grows():
