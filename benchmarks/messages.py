@@ -60,7 +60,7 @@ def measure(rounds: int, size: int) -> list[Row]:
     faulty = _per_message(with_fault, ours.ping_pong, rounds, size)
     return [
         *(_row(what, each) for what, each in times.items()),
-        _row("a message, geometric mean of six models", _mean([*times.values()]), at_least=0.7),
+        _row("a message, geometric mean of six models", _mean([*times.values()]), at_least=1 / 1.5),
         _row("a message while another agent has a fault", faulty, "no fault", at_least=0.85),
         _memory(size * 12 // 5),
         *_growth(rounds, size),

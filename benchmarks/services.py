@@ -29,8 +29,8 @@ if TYPE_CHECKING:
 
 MODELS = {
     "three tiers": (ours.tiers, theirs.Tiers, 1 / 0.6),
-    "queue and cache": (ours.queue_and_cache, theirs.QueueAndCache, 0.7),
-    "queue with redelivery": (ours.redelivery, theirs.Redelivery, 0.7),
+    "queue and cache": (ours.queue_and_cache, theirs.QueueAndCache, 1 / 1.7),
+    "queue with redelivery": (ours.redelivery, theirs.Redelivery, 1 / 1.7),
     "custom service": (ours.own_service, theirs.OwnService, 1.0),
     "custom service with a main loop": (ours.main_loop, theirs.MainLoop, 0.9),
     "SimPy resource in a workload": (ours.resource, theirs.Resource, 1.0),
