@@ -4,6 +4,7 @@ import asyncio
 from contextvars import ContextVar
 
 import pytest
+import simpy
 
 from foundation_lab import (
     Backend,
@@ -11,7 +12,9 @@ from foundation_lab import (
     CircuitBreaker,
     CustomService,
     Hedge,
+    LoadBalancer,
     NetworkLink,
+    ProcessorSharing,
     Queue,
     Retry,
     Server,
@@ -19,7 +22,7 @@ from foundation_lab import (
     ServiceError,
     Timeout,
 )
-from tests.agents.test_pauses import Scene
+from tests.agents.paused import Scene
 
 PAUSE = (0.25, 9)
 
@@ -50,7 +53,7 @@ class Twice(CustomService):
 
 def server_with(handler):
     def build(scene):
-        api = Server(scene.sim, "api")
+        api = Server(scene.sim, "api", workers=2)
         return api.endpoint(lambda call: handler(scene, call), "get")
 
     return build
@@ -112,6 +115,26 @@ def full_queue(scene):
     return publish
 
 
+def preempted(scene):
+    desk = scene.sim.PreemptiveResource()
+
+    def handler(_scene, call):
+        with desk.request(priority=call.priority) as turn:
+            try:
+                yield turn
+                yield from call.work(1)
+            except simpy.Interrupt:
+                return "preempted"
+
+    def urgent():
+        yield 0.5
+        yield from get(priority=-1)
+
+    get = server_with(handler)(scene)
+    scene.sim.process(urgent())
+    return get
+
+
 def cached(scene):
     cache = Cache(scene.sim, "cache", ttl=60)
     return lambda: cache.call(scene.db.request, key="key")
@@ -132,6 +155,9 @@ CALLS = {
     "time limit": server_with(with_a_time_limit),
     "helpers": server_with(with_helpers),
     "tasks": server_with(with_tasks),
+    "shared": lambda scene: ProcessorSharing(scene.sim, "cpu", service_time=1).request,
+    "balanced": lambda scene: LoadBalancer(scene.sim, "balancer", [scene.db]).request,
+    "preempted": preempted,
     "queue": full_queue,
     "cache": cached,
     "link": linked,

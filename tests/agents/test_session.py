@@ -235,7 +235,7 @@ def test_agent_paused_in_a_session_answers_after_resuming() -> None:
     sim.call_at(0.5, agent.pause)
     sim.call_at(4.0, agent.resume)
     sim.run()
-    assert session.duration == 4.0
+    assert session.duration == 4.5
     assert agent.state == "idle"
 
 

@@ -577,7 +577,7 @@ def mailbox(sim):
 @model()
 def paused_agent(sim):
     def handle(agent, message):
-        yield 2
+        yield from agent.think()
         agent.reply(message)
 
     leader, registry = team(sim, handle)
