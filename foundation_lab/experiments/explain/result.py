@@ -28,7 +28,6 @@ from foundation_lab.units.formatting import (
     duration_text,
     joined,
     natural_order,
-    printable,
 )
 from foundation_lab.units.values import TEXT
 
@@ -281,7 +280,7 @@ class Explanation(Result):
         return conflict.chart([line.fault for line in self._lines if line.fault], self._labels)
 
     def _blocks(self) -> Sequence[Block]:
-        faults = Listing("\n".join(printable(Script().code(each)) for each in self.faults or ()))
+        faults = Listing(Script().listing(self.faults) if self.faults else "")
         if (conflict := self._conflict) is None:
             diagram = Figure(lambda: self._diagram().untitled_chart() if self._lines else None)
             return self._card.blocks(diagram, faults)

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from foundation_lab.faults import CacheFlush, ClockSkew, Crash, LoadStep, Partition, Pause, SlowDown
 from foundation_lab.faults.injection import groups_of, schedule_faults
 from foundation_lab.faults.targets import names_for, targets_for, targets_named
-from foundation_lab.units.formatting import first_few
+from foundation_lab.recording.fault_names import sides_text
 from foundation_lab.units.instants import reached
 from foundation_lab.units.quantities import seconds
 
@@ -35,9 +35,6 @@ NOTHING_TO_STRIKE: Final = (
     "Nothing in the model, or among the targets, supports these faults. Add a service, workload or "
     "agent, or pass other faults, as in faults=[Crash()]."
 )
-
-_MOST_NAMES: Final = 3
-"""The agents of a group, and the groups of a partition, that are all named."""
 
 
 class Timing(NamedTuple):
@@ -205,8 +202,7 @@ def place_of(fault: Fault) -> str:
     groups = groups_of(fault)
     if groups is None:
         return fault.service
-    sides = (first_few(group, 1 if group[_MOST_NAMES:] else _MOST_NAMES) for group in groups)
-    return first_few(sides, _MOST_NAMES, " | ")
+    return sides_text(groups)
 
 
 def _check(sim: Simulation, fault: Fault, name: str) -> None:

@@ -23,9 +23,10 @@ from foundation_lab.experiments.arguments import scalar, secrets_in
 from foundation_lab.faults import Fault
 from foundation_lab.faults.as_code import argument_code, arguments_of
 from foundation_lab.faults.fault import SCHEDULE
+from foundation_lab.units.formatting import printable
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Iterable, Mapping
 
 _PACKAGE: Final = "foundation_lab"
 _LONGEST_LINE: Final = 100
@@ -102,6 +103,12 @@ class Script:
         call = self._call("found = lab.fault_sweep", model, arguments)
         return self._with_imports(call, "print(found)")
 
+    def listing(self, faults: Iterable[Fault]) -> str:
+        """Return the definition of a list for `inject=`."""
+        self._imports.pop(_PACKAGE)  # it needs no `lab`
+        lines = [f"    {printable(self.code(fault))}," for fault in faults]
+        return self._with_imports("faults = [", *lines, "]", origin="run")
+
     def _requiring(self, hash_seed: str) -> str:
         """Return an assertion that the process has a hash seed."""
         if hash_seed == RANDOM:
@@ -123,14 +130,14 @@ class Script:
         parts = [self.code(model), *(f"{name}={text}" for name, text in texts.items())]
         return f"{start}(\n" + "".join(f"    {part},\n" for part in parts) + ")"
 
-    def _with_imports(self, *lines: str) -> str:
+    def _with_imports(self, *lines: str, origin: str = "fault sweep") -> str:
         given = sorted(self._imports.pop(None, ()))
         imports = [
             f"from {module} import {', '.join(sorted(names))}"
             for module, names in sorted(self._imports.items(), key=str)
         ]
         if given:
-            imports.append(f"# Define {', '.join(given)} as for the fault sweep.")
+            imports.append(f"# Define {', '.join(given)} as for the {origin}.")
         return "\n".join([*imports, "", *lines])
 
     def code(self, value: Any) -> str:

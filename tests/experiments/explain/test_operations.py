@@ -165,3 +165,11 @@ def test_an_undecided_history_has_no_steps_to_blame():
 
     assert "undecided" in explanation.headline
     assert (explanation.faults, explanation.frame.height) == (None, 0)
+
+
+def test_the_listing_of_faults_runs_as_it_is_pasted():
+    lines = str(lab.explain(lost_write())).splitlines()
+    start = next(at for at, line in enumerate(lines) if line.startswith("from foundation_lab"))
+    names = {}
+    exec("\n".join(lines[start : lines.index("]") + 1]), names)
+    assert names["faults"] == [CRASH]
