@@ -25,7 +25,6 @@ from foundation_lab.faults.fault import SCHEDULE
 from foundation_lab.prose import Note, code, plain, sentence, statement_of
 from foundation_lab.recording.fault_names import name_faults, noun_of_fault
 from foundation_lab.recording.objectives import names
-from foundation_lab.recording.schema import without_preamble
 from foundation_lab.recording.texts.secrets import without_secrets
 from foundation_lab.units.formatting import count_text, duration_text, first_few
 from foundation_lab.units.values import COUNT, SECONDS, TEXT
@@ -62,7 +61,7 @@ def card_of(found: FaultSweep) -> Card:
     """Return the faults that break the model; the tolerated ones are only counted."""
     findings = found._findings
     broken = [each for each in findings if each.verdict != TOLERATED]
-    lines = [without_preamble(each.trial.defect) for each in broken[:1] if each.trial.defect]
+    lines = [each.trial.defect for each in broken[:1] if each.trial.defect]
     idle = _on_idle_targets(findings, found._call.timing)
     tested_nothing = all(each.met_no_work for each in findings)
     cautions = [*_on_interruption(found), *found._cautions, *_doubts(findings)]

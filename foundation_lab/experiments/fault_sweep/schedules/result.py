@@ -219,7 +219,9 @@ class FaultSchedules(WithFindings):
 
     def _findings(self) -> Iterator[str]:
         if self._rows:
-            yield without_preamble(self._rows[0].hit.text)
+            text = self._rows[0].hit.text
+            reason = without_preamble(text)
+            yield text if reason == text else f"in that run, {reason}"
         elif self:
             yield self._on_longest
             yield "longer faults, other schedules or other seeds may still break a rule"

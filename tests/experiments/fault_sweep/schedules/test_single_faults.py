@@ -72,6 +72,7 @@ def test_one_long_pause_is_found_with_any_seed_of_the_plain_sweep():
     assert found.frame.select("seed", "schedules", "single_faults").rows() == [(2, 0, 1)]
     assert found.schedule(0) == [fl.Pause(service="clerk", start=1, duration=2)]
     assert found.frame["minimal"].item()
+    assert "was violated by" not in str(found)
     assert lab.explain(found.recording(0)).faults == found.schedule(0)
 
 
@@ -112,6 +113,12 @@ def test_target_that_a_seed_lacks_does_not_end_the_search():
         return sim
 
     assert searched(model, faults=[fl.Pause()], seeds=[1, 2], until=2)
+
+
+def test_single_fault_that_cannot_be_measured_does_not_pass():
+    found = searched(ticker, measure=lambda run: {"n": 1 / (1 - run.faults.height)}, **PAUSE)
+    assert (bool(found), found.single_faults) == (False, 0)
+    assert "ZeroDivisionError" in found.cautions[0]
 
 
 # -- Clocks ----------------------------------------------------------------------------------------
@@ -212,7 +219,6 @@ def test_hints_run_as_pasted(schedules, raises, capsys):
         in_notebook = code_under("See why", found._blocks())
         exec(re.sub(r"; (lab\..*)", r"; print(\1)", in_notebook), {"lab": lab})
         assert expected in " ".join(capsys.readouterr().out.split())
-    assert "was violated by the event" not in found._card.findings[0]
 
 
 def test_interrupted_search_blames_no_fault_after_the_violation():
