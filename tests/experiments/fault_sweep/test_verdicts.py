@@ -241,6 +241,7 @@ def test_stream_that_stops_for_good_gets_a_caution():
 def test_faults_that_meet_no_work_are_pointed_out():
     idle = swept(kiosk, CRASH, PAUSE, durations=[1], overrides={"until_time": 8}, **ERRORS)
     assert ["2 tolerated faults met no work" in each for each in idle.cautions] == [True]
+    assert "`faults=[Crash(start=30)]`" in idle.cautions[0]
     early = fl.Crash(service="db", start=6)
     partly = swept(kiosk, early, PAUSE, durations=[1], overrides={"until_time": 8}, **ERRORS)
     assert (partly.cautions, "met no work: `db` pause" in str(partly)) == ([], True)
