@@ -155,7 +155,8 @@ def explanation_of(
     if found is None and reruns and not is_asked:
         found = obstacle_to_unasked_rerun(run)
     if found is None:
-        found = where_it_ran(run, lambda run: _replayed(run, problem, reruns, essential))
+        replay = partial(_replayed, problem=problem, reruns=reruns, essential=essential)
+        found = where_it_ran(run, replay)
     if is_asked and isinstance(found, _Found):
         _ASKED.setdefault(run, {})[problem.rule] = found
     if isinstance(found, str):

@@ -209,8 +209,15 @@ def fault_sweep(
         list(fitted(cells_of(sim, [*singles, *jumps], names, timing, ladder), timing)),
         chosen,
     )
-    own = {"schedules": count, "targets": names, "durations": allowed, "each": each or None}
-    own |= {"seeds": None if seeds is None else wanted, "at_most": at_most, "at_least": at_least}
+    own = {
+        "schedules": count,
+        "targets": names,
+        "durations": allowed,
+        "seeds": None if seeds is None else wanted,
+        "at_most": at_most,
+        "at_least": at_least,
+        "each": each or None,
+    }
     return _scheduled(session, search, clocks_in(sim) if jumps else None, own)
 
 
