@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from foundation_lab.analytics.explore.wording.phrases import with_variant
 from foundation_lab.prose import sentence
+from foundation_lab.recording.schema import UNDECIDED
 from foundation_lab.units.formatting import count_text
 
 if TYPE_CHECKING:
@@ -60,6 +61,9 @@ def kept_rules(run: Side, other: Side) -> tuple[str, ...]:
 
 def _is_checked(rule: str, side: Side) -> bool:
     """Return whether a side checks a rule. A component always checks its own invariants."""
+    defects = (defect for of_run in side.defects for defect in of_run)
+    if any(each.kind == UNDECIDED and rule == f"The rule '{each.rule}'" for each in defects):
+        return False
     return rule in side.monitored or not rule.startswith("The rule")
 
 
@@ -91,7 +95,10 @@ def _changes(step: Step) -> Iterator[ChangedRule]:
 
 def _runs_with_bugs(side: Side) -> int:
     """Count the runs with a defect that breaks no rule, such as a call that never ran."""
-    return sum(any(not defect._rule for defect in defects) for defects in side.defects)
+    return sum(
+        any(not defect._rule and defect.kind != UNDECIDED for defect in defects)
+        for defects in side.defects
+    )
 
 
 def _violations(runs: Sequence[Sequence[Defect]]) -> Counter[tuple[str, int]]:

@@ -113,8 +113,8 @@ def objection(
     if reading.obstacle:
         return reading.obstacle
     if reading.defects:
-        is_violation = reading.defects[0].kind == "violation"
-        return "a rule was violated" if is_violation else "the model has a bug"
+        reasons = {"violation": "a rule was violated", "undecided": "a rule is undecided"}
+        return reasons.get(reading.defects[0].kind, "the model has a bug")
     if work is not None and work.standstill is not None:
         return f"{plural} {stood_still(work.standstill)}"
     if reading.bounds is not None:

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, NamedTuple, TypeVar
 from foundation_lab.analytics.overview.kinds import RESOURCE, STREAM
 from foundation_lab.analytics.streams.marking import USUAL
 from foundation_lab.measures.open_figures import bounds_of, nearest
-from foundation_lab.recording.work.kinds import JOURNEYS, REQUESTS
+from foundation_lab.recording.work.kinds import JOURNEYS, OPERATIONS, REQUESTS
 from foundation_lab.units.values import OpenFigure, is_number
 
 if TYPE_CHECKING:
@@ -116,15 +116,18 @@ def tallies_of(run: Run, metric: str) -> list[Tally]:
     """Return the `failed` or the `stuck` work of each kind that has outcomes.
 
     Kinds that have any come first, and then requests. A journey fails with one of its requests or
-    messages, so journeys count only if no other stream shows that.
+    messages, so journeys count only if no other stream shows that. The same goes for the operations
+    of a history, which mostly are that other work again.
     """
     kinds: dict[str, list[Track]] = {}
     for stream in streams_in(run):
         if stream.label.has_outcomes and is_number(stream.totals[metric]):
             kinds.setdefault(stream.label.noun, []).append(stream)
     tallies = [_tally(noun, streams, metric) for noun, streams in kinds.items()]
-    if any(each.affected for each in tallies if each.noun != JOURNEYS.noun):
-        tallies = [each for each in tallies if each.noun != JOURNEYS.noun]
+    for noun in (JOURNEYS.noun, OPERATIONS.noun):
+        others = [each for each in tallies if each.noun != noun]
+        if any(each.affected for each in others):
+            tallies = others
     return sorted(tallies, key=_priority)
 
 

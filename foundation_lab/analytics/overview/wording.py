@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from foundation_lab.analytics.overview.tracks import Track
     from foundation_lab.recording.schema import Facts
 
-_DEFECTS: Final = {"violation": "an invariant was violated"}
+_DEFECTS: Final = {"violation": "an invariant was violated", "undecided": "a rule is undecided"}
 
 _MOST_NAMED: Final = 2
 """The streams, faults or values that a clause lists. With more, it counts them."""

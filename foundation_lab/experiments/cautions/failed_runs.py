@@ -20,7 +20,7 @@ from foundation_lab.experiments.cautions.listing import (
     listed,
 )
 from foundation_lab.prose import Note
-from foundation_lab.recording.schema import Caution
+from foundation_lab.recording.schema import UNDECIDED, Caution
 from foundation_lab.recording.work.estimates import caution_on
 from foundation_lab.telemetry.events.coordination import PeerEndedAgain
 from foundation_lab.units.formatting import count_text, number_text, share_text
@@ -50,8 +50,12 @@ def bad_news(settings: Settings) -> list[str]:
     """Return the problems that the figures do not show."""
     sentences = []
     if where := _where(settings, _has_defect):
-        first = next(run.defects[0] for runs in settings.values() for run in runs if run.defects)
-        sentences.append(f"The model had a bug or violated a rule {where}. {first.text}")
+        defects = (run.defects[0] for runs in settings.values() for run in runs if run.defects)
+        first = min(defects, key=lambda defect: defect.kind == UNDECIDED)
+        problem = "The model had a bug or violated a rule"
+        if first.kind == UNDECIDED:
+            problem = "A rule was undecided"
+        sentences.append(f"{problem} {where}. {first.text}")
     sentences += _on_standstills(settings)
     if where := _where(settings, _ended_twice):
         sentences.append(

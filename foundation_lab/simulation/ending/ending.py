@@ -208,6 +208,7 @@ class Ending:
             *as_defects("unstarted", self._calls.unstarted() if self._calls else ()),
             *self.skipped.values(),
         ]
+        found.sort(key=lambda defect: defect.kind == "undecided")  # summaries show the first
         new = tuple(defect for defect in found if defect not in self.defects)
         self.defects += new
         if (call := current_call()) is not None:
@@ -285,9 +286,10 @@ def warn_of_defects(defects: Sequence[Defect]) -> None:
     """Issue one warning for all defects of a run, unless a model function's caller will."""
     if defects and current_call() is None:
         lines = "".join(f"\n  {defect.text}" for defect in defects)
-        warn(
-            f"The model is defective, so the results of this run may be wrong:{lines}", ModelDefect
-        )
+        headline = "The model is defective, so the results of this run may be wrong"
+        if all(defect.kind == "undecided" for defect in defects):
+            headline = "This run does not pass, because a check has no verdict"
+        warn(f"{headline}:{lines}", ModelDefect)
 
 
 def warn_of_estimates(estimates: Sequence[Estimate]) -> None:

@@ -66,9 +66,9 @@ class Checker:
         self._income = budget / OPERATIONS_PER_BUDGET
 
     @property
-    def allowance(self) -> float:
-        """All the steps that the check has been granted so far."""
-        return self._income * (OPERATIONS_PER_BUDGET + len(self.operations))
+    def steps_taken(self) -> float:
+        """The steps of all searches so far."""
+        return self._income * (OPERATIONS_PER_BUDGET + len(self.operations)) - self._budget.steps
 
     def invoke(self, call: Call) -> Operation:
         """Begin an operation. It stays optional until it completes or fails."""

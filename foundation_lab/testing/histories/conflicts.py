@@ -14,17 +14,22 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from foundation_lab.testing.histories.models.model import NOTHING
 from foundation_lab.testing.histories.operations import Operation, Pool
-from foundation_lab.testing.histories.search import Budget, OverBudget, Repair, Search, repair
+from foundation_lab.testing.histories.search import Budget, Mode, OverBudget, Repair, Search, repair
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
 
     from foundation_lab.testing.histories.checker import Checker
 
+_RANK: Final = attrgetter("rank")
+_INDEX: Final = attrgetter("index")
+
 MOST_OPERATIONS: Final = 12
 MOST_RESULTS: Final = 12
-_SHARE_OF_A_TRIAL: Final = 0.05
-"""The share of the budget after which one question is given up, so that the others get theirs."""
+_FEWEST_STEPS: Final = 200_000
+"""Each part of an explanation gets this many steps, or as many as the verdict took."""
+_SHARE_OF_A_TRIAL: Final = 0.2
+"""The share of the remaining steps after which one question is given up."""
 
 
 class Conflict(NamedTuple):
@@ -46,19 +51,17 @@ class Conflict(NamedTuple):
 
 
 def conflict_in(checker: Checker) -> Conflict:
-    """Explain the verdict "violated". This has a budget of its own, as large as the check's."""
-    trials = _Trials(checker, checker.allowance)
+    """Explain the verdict "violated". Once its own budget is used up, the answer is coarser."""
+    steps = max(checker.steps_taken, _FEWEST_STEPS)
+    trials = _Trials(checker, steps)
     completed = sorted((each for each in checker.operations if each.horizon), key=_RANK)
     core = trials.minimal(trials.shortest_prefix(completed))
     culprit, shown = core[-1], core[-MOST_OPERATIONS:]
-    trials = _Trials(checker, checker.allowance)
+    trials = _Trials(checker, steps)
     possible, has_all_results = trials.possible_results(culprit, completed[: culprit.rank])
     sources = trials.sources(core)[::-1][: MOST_OPERATIONS - len(shown)]
-    operations = sorted({*shown, *sources}, key=attrgetter("index"))
+    operations = sorted({*shown, *sources}, key=_INDEX)
     return Conflict(culprit, operations, len(core) - len(shown), possible, has_all_results)
-
-
-_RANK: Final = attrgetter("rank")
 
 
 @dataclass
@@ -85,12 +88,20 @@ class _Trials:
         return completed[:high]
 
     def minimal(self, operations: list[Operation]) -> list[Operation]:
-        """Return a part that still conflicts, ends like `operations`, and is as recent as can be."""
-        size = 1
-        while size < len(operations) and not self._conflict(operations[-size:]):
+        """Return a part that still conflicts, ends like `operations`, and is recent."""
+        # The write of a stale value may be long ago, and what lies between is mostly not needed.
+        seen = self._seen_by(operations[-1:], self._unfailed()) or []
+        seen = [each for each in seen if 0 <= each.rank < len(operations)]
+        core, size = operations, 1
+        while size < len(operations):
+            recent = sorted({*seen[-MOST_OPERATIONS:], *operations[-size:]}, key=_RANK)
+            if self._conflict(recent):
+                core = recent
+                break
             size *= 2
-        core = operations[-size:]
-        while size := min(size, len(core)) // 2:
+        size = len(core)
+        while size > 1:  # as in delta debugging, relax halves, then quarters, and so on
+            size = (min(size, len(core)) + 1) // 2
             position = 0
             while position < len(core) - 1 and self.steps > 0:
                 rest = core[:position] + core[min(position + size, len(core) - 1) :]
@@ -98,23 +109,17 @@ class _Trials:
                     core = rest
                 else:
                     position += size
-            if size > 1:
-                size = max(min(size, len(core)), 2)
         return core
 
     def sources(self, core: list[Operation]) -> list[Operation]:
         """Return the other operations whose effects the `core` has seen, even failed ones."""
-        everything = self.checker.operations
-        parts = [(core, everything)] if any(each.has_failed for each in everything) else []
-        parts += [(core[:-1], self._unfailed()), (core[-1:], self._unfailed())]
-        spent = 0
-        for required, allowed in parts:
-            with suppress(OverBudget):
-                if (found := self._order(required, allowed)) and found.moves:
-                    spent |= found.moves[-1].spent
-                    if required is core or spent.bit_count() > MOST_OPERATIONS:
-                        break
-        seen = [each for each in everything if spent >> each.index & 1 and each not in core]
+        everything, found = self.checker.operations, None
+        if any(each.has_failed for each in everything):
+            found = self._seen_by(core, everything)
+        if found is None:
+            parts = (self._seen_by(part, self._unfailed()) for part in (core[:-1], core[-1:]))
+            found = [each for part in parts for each in part or ()]
+        seen = sorted(set(found) - set(core), key=_INDEX)
         if len(seen) + len(core) <= MOST_OPERATIONS:
             return seen
         # A counter's total comes from all earlier operations, of which only failed ones are news.
@@ -126,9 +131,10 @@ class _Trials:
         """Return the results with which an operation has an order, and whether these are all."""
         checker, budget = self.checker, Budget(self.steps)
         pool = self._pool([*earlier, culprit], self._unfailed())
-        search = Search(checker.model, pool, budget, [*earlier, culprit], int(self.steps) // 2)
-        search.probe = culprit
-        search.fails_even_with_reuse()  # it comes upon every possible result, and maybe others
+        search = Search(
+            checker.model, pool, budget, [*earlier, culprit], checker.model.initial, probe=culprit
+        )
+        search.attempt(Mode.REUSING, int(self.steps) // 2)  # it meets every possible result
         order, valid, new = checker.order, checker.valid_moves(culprit), []
         if len(order) != len(earlier) or culprit.rank < len(order):
             order, valid, new = [], 0, earlier
@@ -146,6 +152,16 @@ class _Trials:
             return possible, False
         return possible, search.is_complete
 
+    def _seen_by(
+        self, required: Sequence[Operation], allowed: Iterable[Operation]
+    ) -> list[Operation] | None:
+        """Return the relaxed operations that take effect in an order, if one is found."""
+        with suppress(OverBudget):
+            if (found := self._order(required, allowed)) is not None:
+                spent = found.moves[-1].spent if found.moves else 0
+                return [each for each in self.checker.operations if spent >> each.index & 1]
+        return None
+
     def _conflict(self, required: Sequence[Operation]) -> bool:
         """Return whether some operations certainly have no order."""
         try:
@@ -154,10 +170,10 @@ class _Trials:
             return False
 
     def _order(self, required: Sequence[Operation], allowed: Iterable[Operation]) -> Repair | None:
-        steps = min(self.steps, self.checker.allowance * _SHARE_OF_A_TRIAL)
+        steps = self.steps * _SHARE_OF_A_TRIAL
         budget = Budget(steps)
         try:
-            budget.spend(len(self.checker.operations))
+            budget.spend(len(self.checker.operations) // 10)
             pool = self._pool(required, allowed)
             return repair(self.checker.model, pool, budget, [], valid=0, new=required)
         finally:

@@ -10,6 +10,7 @@ from weakref import WeakKeyDictionary
 
 from foundation_lab.errors import UnknownName
 from foundation_lab.experiments.arguments import secrets_in
+from foundation_lab.recording.schema import UNDECIDED
 from foundation_lab.simulation.ending.ending import Breach
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.simulation.invocation import error_name
@@ -26,10 +27,10 @@ from foundation_lab.testing.histories.models.lock import Lock
 from foundation_lab.testing.histories.models.model import UNCERTAIN, FunctionModel
 from foundation_lab.testing.histories.models.queue import Queue
 from foundation_lab.testing.histories.models.register import Register
-from foundation_lab.testing.histories.values import thawed, value_text
+from foundation_lab.testing.histories.values import is_copy_of, thawed, value_text
 from foundation_lab.testing.past_events import now_in_test
 from foundation_lab.testing.vacuity.vacuous import warn_of_vacuous_check
-from foundation_lab.units.formatting import printable, truncated
+from foundation_lab.units.formatting import natural_order, printable, truncated
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Hashable, Iterator
@@ -239,18 +240,15 @@ class History:
         elif key.checker.verdict == "undecided" and self._undecided is None:
             why = wording.undecided_text(key.label, len(key.checker.operations), self._budget)
             text = f"The rule '{self.name}' is undecided: {why}"
-            self._undecided = Breach(text, self.name, kind="undecided")
+            self._undecided = Breach(text, self.name, kind=UNDECIDED)
 
     def _breach(self, key: _Key, conflict: Conflict) -> Breach:
         """Emit the event of a violation, and describe it."""
         culprit = key.ops[conflict.culprit.index]
         ops = [key.ops[operation.index] for operation in conflict.operations]
-        if culprit._result is _UNSET and not isinstance(self._model, Lock):
-            raise ValueError(
-                f"{culprit._fields[2]} did not set the result of its {culprit._fields[4]!r}, and "
-                "None is impossible there. Set op.result inside the block, also to None."
-            )
-        possible = sorted(value_text(key.value, result) for result in conflict.possible)
+        self._require_a_result(culprit, conflict)
+        possible = [value_text(key.value, result) for result in conflict.possible]
+        possible.sort(key=natural_order)
         if not conflict.has_all_results:
             possible.append(wording.FURTHER_RESULTS)
         event = Violated(
@@ -273,6 +271,20 @@ class History:
             tuple(sequence for sequence in events if sequence >= 0),
             printable(masked("; ".join(map(str, ops)))),
         )
+
+    def _require_a_result(self, culprit: Op, conflict: Conflict) -> None:
+        """Raise an error if the fault lies with how the client stated its result."""
+        client, operation = culprit._fields[2], culprit._name
+        if culprit._result is _UNSET and not isinstance(self._model, Lock):
+            raise ValueError(
+                f"{client} did not set the result of its {operation!r}, and None is impossible "
+                "there. Set op.result inside the block, also if it is None."
+            )
+        if any(is_copy_of(conflict.culprit.result, each) for each in conflict.possible):
+            raise TypeError(
+                f"The result of {client}'s {operation!r} is a copy of a possible one, but its "
+                "class has no __eq__ to compare them by. Make it a dataclass, or record its id."
+            )
 
 
 class Op:

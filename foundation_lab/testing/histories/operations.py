@@ -10,7 +10,9 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 from foundation_lab.testing.histories.specifications import ANY
 
 if TYPE_CHECKING:
-    from collections.abc import Hashable, Iterable, Iterator
+    from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
+
+NO_LABEL: Final = object()
 
 _INDEX: Final = attrgetter("index")
 
@@ -29,7 +31,7 @@ class Call(NamedTuple):
     name: str
     argument: Any
     kind: Hashable
-    label: Hashable = None
+    label: Hashable = NO_LABEL
     is_read: bool = False
 
 
@@ -89,6 +91,38 @@ class Pool:
                 del self.by_label[call.label]
 
 
+class Outlook(NamedTuple):
+    """The completed operations that remain to be placed at one point of an order.
+
+    Attributes:
+        operations: All of them, placed or not, in the order of their completion.
+        needs, labels: Their positions by `Model.need` and by `Call.label`.
+        first: The position of the first that remains.
+        placed: A bit for each position from there on, which is set if it does not remain.
+        settled: An operation whose `horizon` is greater may be needed by one of unknown result.
+    """
+
+    operations: Sequence[Operation]
+    needs: Mapping[Hashable, list[int]]
+    labels: Mapping[Hashable, list[int]]
+    first: int
+    placed: int
+    settled: float
+
+    def needing(self, label: Hashable) -> Iterator[Operation]:
+        """Yield the operations that need the effect of a call with this label."""
+        return self._remaining(self.needs.get(label, []))
+
+    def labelled(self, label: Hashable) -> Iterator[Operation]:
+        """Yield the operations that have a label."""
+        return self._remaining(self.labels.get(label, []))
+
+    def _remaining(self, positions: list[int]) -> Iterator[Operation]:
+        for at in range(bisect_left(positions, self.first), len(positions)):
+            if not self.placed >> (positions[at] - self.first) & 1:
+                yield self.operations[positions[at]]
+
+
 class Spare(NamedTuple):
     """The optional operations that can take effect at one point of an order.
 
@@ -96,14 +130,15 @@ class Spare(NamedTuple):
         pool: All of them.
         spent: Those that have already taken effect.
         horizon: The number of operations that have been invoked by then.
-        is_reusable: Whether the search will forget what is spent, so that one way to reach a state
-            is as good as another.
+        wants_all_ways: Whether the search wants every way to reach a state, and not just one.
+        room: The most that a blind search among them should spend.
     """
 
     pool: Pool
     spent: int
     horizon: int
-    is_reusable: bool = False
+    wants_all_ways: bool
+    room: int
 
     def kinds(self) -> Iterator[list[Operation]]:
         """Yield the available operations of each kind, the most recent kind first."""
@@ -118,7 +153,7 @@ class Spare(NamedTuple):
         spent = self.spent
         for operation in operations:
             spent |= 1 << operation.index
-        return Spare(self.pool, spent, self.horizon, self.is_reusable)
+        return Spare(self.pool, spent, self.horizon, self.wants_all_ways, self.room)
 
     def _available(self, members: list[Operation]) -> list[Operation]:
         spent = self.spent

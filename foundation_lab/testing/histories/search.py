@@ -7,20 +7,31 @@ effect only in the `Model.detours` that come just before a completed one. Three 
 - A read that fits the state goes next, and nothing else is tried: waiting gains it nothing.
 - Of equal operations with equal results, only the first to complete is tried.
 - A dead end stays one if it is reached again with more optional operations spent.
+
+The models of the built-in specifications add their own, in `Model.worth_trying`.
 """
 
 from __future__ import annotations
 
+import math
 from bisect import bisect_right
 from dataclasses import dataclass, field
+from enum import Enum, auto
 from operator import attrgetter
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
-from foundation_lab.testing.histories.models.model import IMPOSSIBLE, NOTHING, Move, is_dominated
-from foundation_lab.testing.histories.operations import Spare
+from foundation_lab.testing.histories.models.model import (
+    IMPOSSIBLE,
+    LEFT_OUT,
+    NOTHING,
+    Choice,
+    Move,
+    is_dominated,
+)
+from foundation_lab.testing.histories.operations import Outlook, Spare
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
+    from collections.abc import Hashable, Iterator, Sequence
 
     from foundation_lab.testing.histories.models.model import Model
     from foundation_lab.testing.histories.operations import Operation, Pool
@@ -46,6 +57,17 @@ class Budget:
         self.steps -= steps
         if self.steps < 0:
             raise OverBudget
+
+
+class Mode(Enum):
+    """How an attempt treats the many ways to reach one state by different optional operations."""
+
+    EXACT = auto()
+    """It tries each."""
+    MERGING = auto()
+    """It tries only the first. An order that it finds is valid, but a failure proves nothing."""
+    REUSING = auto()
+    """It also forgets what is spent. A failure is a proof, but an order may be invalid."""
 
 
 class Repair(NamedTuple):
@@ -74,42 +96,45 @@ def repair(
         OverBudget: The question is undecided.
     """
     unplaced = len(order) - valid + len(new)
-    starts = [valid]  # where the windows begin that may still have an order, the narrowest first
+    windows: dict[int, Search] = {}  # by the moves that they keep, the narrowest first
     depth, steps = _FIRST_WINDOW, _STEPS_PER_OPERATION * (unplaced + _FIRST_WINDOW)
     while True:
-        if (wider := max(valid - depth, 0)) not in starts:
-            starts.append(wider)
-        for kept in list(starts):
+        if (kept := max(valid - depth, 0)) not in windows:
+            state, spent = order[kept - 1][1:] if kept else (model.initial, 0)
             operations = [*(move.operation for move in order[kept:]), *new]
-            search = Search(model, pool, budget, operations, steps)
-            start = (order[kept - 1].state, order[kept - 1].spent) if kept else (model.initial, 0)
-            if (moves := search.run(*start)) is not None:
+            windows[kept] = Search(model, pool, budget, operations, state, spent)
+            windows[kept].room += (order[-1].spent & ~spent).bit_count() if order else 0
+        for kept, search in list(windows.items()):
+            if (moves := search.run(steps)) is not None:
                 return Repair(kept, moves)
-            if search.is_complete:
-                starts = [each for each in starts if each < kept]
-            if not kept and (search.is_complete or search.fails_even_with_reuse()):
+            if search.is_complete and not kept:
                 return None
+            if search.is_complete:
+                windows = {wider: windows[wider] for wider in windows if wider < kept}
         depth, steps = depth * _GROWTH, steps * _GROWTH
 
 
 @dataclass
 class Search:
-    """One attempt to order some completed operations within a number of steps.
+    """The search for an order of some completed operations, from a `state` and what is `spent`.
 
     Attributes:
+        room: The most optional operations that a model may spend blindly. Few mostly suffice, and
+            the ways to spend many are countless, so it grows only after they have all been tried.
         probe: An operation that is never placed. Its `results` are collected instead.
-        is_complete: Whether the latest `run` has left nothing out for lack of steps.
+        is_complete: Whether the latest attempt has left nothing out.
     """
 
     model: Model
     pool: Pool
     budget: Budget
     operations: Sequence[Operation]
-    steps: int
+    state: Any
+    spent: int = 0
+    room: int = 1
     probe: Operation | None = None
     results: dict[Any, None] = field(default_factory=dict)
     is_complete: bool = True
-    _reuses: bool = False
 
     def __post_init__(self) -> None:
         """List, for each operation, the later ones to complete that began before it completed."""
@@ -120,18 +145,45 @@ class Search:
             for earlier in range(bisect_right(horizons, operation.index), position + 1):
                 self._overlapping[earlier].append(position)
         self._positions = {operation: at for at, operation in enumerate(self.operations)}
+        self._needs: dict[Hashable, list[int]] = {}
+        self._labels: dict[Hashable, list[int]] = {}
+        for position, operation in enumerate(self.operations):
+            if operation is not self.probe:
+                self._needs.setdefault(self.model.need(operation), []).append(position)
+                self._labels.setdefault(operation.call.label, []).append(position)
+        self._settled = math.inf
+        if self.probe is not None:  # it sees nothing that was before the last write before it
+            before = self.operations[: bisect_right(horizons, self.probe.index)]
+            self._settled = max((each.index for each in before if not each.call.is_read), default=0)
+        self._mode, self._steps, self._reach, self._lacks_room = Mode.EXACT, 0, 0, False
 
-    def run(self, state: Any, spent: int) -> list[Move] | None:
-        """Return an order that begins in a state, if one is found."""
-        self.is_complete = True
+    def run(self, steps: int) -> list[Move] | None:
+        """Return a valid order, if one is found with a number of steps for each `Mode`."""
+        moves = self.attempt(Mode.EXACT, steps)
+        while moves is None and self._lacks_room and self._steps:
+            self.room += 1 + self.room // 2
+            moves = self.attempt(Mode.EXACT, self._steps)
+        if moves is not None or self.is_complete:
+            return moves
+        if self.attempt(Mode.REUSING, steps) is not None:
+            moves = self.attempt(Mode.MERGING, steps)
+            self.is_complete = False
+        return moves
+
+    def attempt(self, mode: Mode, steps: int) -> list[Move] | None:
+        """Search once, for at most a number of steps."""
+        self._mode, self._steps = mode, steps
+        self.is_complete, self._lacks_room = True, False
         if not self.operations:
             return []
+        self._reach = self._steps // (2 * len(self.operations))
         # The placed operations are all before `first`, and those whose bits are set in `placed`,
         # which count from there.
-        stack = [(0, 0, self._moves(0, 0, state, spent))]
+        stack = [(0, 0, self._moves(0, 0, self.state, self.spent))]
         path: list[Move] = []
         visited: dict[tuple[int, int, Any], list[int]] = {}
-        for _ in range(self.steps):
+        while self._steps:
+            self._steps -= 1
             self.budget.spend(1)
             first, placed, moves = stack[-1]
             move = next(moves, None)
@@ -146,51 +198,49 @@ class Search:
                     first, placed = first + 1, placed >> 1
                 if first == len(self.operations):
                     return [*path, move]
-                spent = 0 if self._reuses else move.spent
+                spent = self.spent if mode is Mode.REUSING else move.spent
                 ways = visited.setdefault((first, placed, move.state), [])
-                if not is_dominated(spent, ways):
+                if not ways or (mode is Mode.EXACT and not is_dominated(spent, ways)):
                     ways.append(spent)
                     path.append(move)
                     stack.append((first, placed, self._moves(first, placed, move.state, spent)))
         self.is_complete = False
         return None
 
-    def fails_even_with_reuse(self) -> bool:
-        """Return whether there is no order even if each detour could spend the whole pool anew.
-
-        That search is much smaller, since it does not try each choice among optional operations.
-        """
-        self._reuses = True
-        return self.run(self.model.initial, 0) is None and self.is_complete
-
     def _moves(self, first: int, placed: int, state: Any, spent: int) -> Iterator[Move]:
         model, distinct = self.model, {}
-        spare = Spare(self.pool, spent, self.operations[first].horizon, self._reuses)
         for position in self._overlapping[first]:
-            if placed >> (position - first) & 1:
-                continue
             operation = self.operations[position]
-            if operation is self.probe:
+            if placed >> (position - first) & 1 or operation is self.probe:
                 continue
             if model.is_read(operation) and model.after(state, operation) is not IMPOSSIBLE:
                 yield Move(operation, state, spent)
                 return
             distinct.setdefault((operation.call.kind, operation.result), operation)
-        if self.probe is not None and self.probe.index < spare.horizon:
+        horizon, choice = self.operations[first].horizon, Choice(list(distinct.values()))
+        is_exact = self._mode is Mode.EXACT
+        room = self.room - (spent & ~self.spent).bit_count() if is_exact else horizon
+        spare = Spare(self.pool, spent, horizon, is_exact, room)
+        if self.probe is not None and self.probe.index < horizon:
             for result in self._limited(model.results(state, self.probe.call, spare)):
                 self.results[result] = None
                 yield NOTHING
-        for operation in distinct.values():
+        else:
+            outlook = Outlook(
+                self.operations, self._needs, self._labels, first, placed, self._settled
+            )
+            choice = model.worth_trying(state, choice.operations, outlook, spare)
+        for operation in choice.operations:
             if (following := model.after(state, operation)) is not IMPOSSIBLE:
                 yield Move(operation, following, spent)
-        if self.pool.kinds:
-            yield from self._limited(model.detours(state, list(distinct.values()), spare))
+        if self.pool.kinds and not choice.is_certain:
+            yield from self._limited(model.detours(state, choice.operations, spare))
 
     def _limited(self, items: Iterator[Any]) -> Iterator[Any]:
         """Keep one point of the order from using the steps of all, as detours can be countless."""
-        most = self.steps // (2 * len(self.operations))
         for count, item in enumerate(items):
-            if count == most:
+            if item is LEFT_OUT or count == self._reach:
                 self.is_complete = False
+                self._lacks_room |= item is LEFT_OUT
                 return
             yield item

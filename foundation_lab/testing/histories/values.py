@@ -8,7 +8,7 @@ argument is a *reference*: it equals only itself, so it is never copied.
 from __future__ import annotations
 
 import copy
-from collections.abc import Hashable, Mapping, Set
+from collections.abc import Hashable, Mapping, Set as AbstractSet
 from dataclasses import dataclass, field
 from enum import Enum
 from types import BuiltinFunctionType, FunctionType
@@ -98,6 +98,14 @@ def identity(value: Any, references: References, found: References) -> Hashable:
     return kind, (frozenset(keys) if kind in {set, frozenset} else tuple(keys))
 
 
+def is_copy_of(one: Any, other: Any) -> bool:
+    """Return whether two `frozen` values have the same contents, even those of their references."""
+    try:
+        return identity(thawed(one), {}, {}) == identity(thawed(other), {}, {})
+    except RecursionError:
+        return False
+
+
 def value_text(name: object, value: Any) -> str:
     """Return a value as short Python text, masked if it or its `name` suggests a secret.
 
@@ -107,7 +115,7 @@ def value_text(name: object, value: Any) -> str:
     return truncated(_text(name, value, 0), _LONGEST_TEXT)
 
 
-def _text(name: object, value: Any, level: int) -> str:
+def _text(name: object, value: Any, level: int) -> str:  # noqa: PLR0911  (one for each kind)
     value = scalar(thawed(value))
     kind = type(value)
     if kind in _ATOMS or kind is float:
@@ -124,7 +132,7 @@ def _text(name: object, value: Any, level: int) -> str:
     if isinstance(value, Mapping):
         items = (f"{_text(None, k, level + 1)}: {member(k, v)}" for k, v in value.items())
         return f"{{{', '.join(items)}}}"
-    if isinstance(value, Set) and value:
+    if isinstance(value, AbstractSet) and value:
         return f"{{{', '.join(sorted(member(None, part) for part in value))}}}"
     if isinstance(value, list | tuple):
         inner = ", ".join(member(None, part) for part in value[:_LONGEST_TEXT])
@@ -142,7 +150,7 @@ def _key(value: Any) -> Hashable:
         return isinstance(value, list), tuple(map(_key, value))
     if isinstance(value, Mapping):
         return dict, frozenset((_key(key), _key(part)) for key, part in value.items())
-    if isinstance(value, Set):
+    if isinstance(value, AbstractSet):
         return frozenset(map(_key, value))
     try:
         hash(value)

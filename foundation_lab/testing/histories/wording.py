@@ -7,11 +7,10 @@ from typing import TYPE_CHECKING, Final
 from foundation_lab.units.formatting import count_text, joined
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
-
     from foundation_lab.telemetry.events.history import OperationFields, Violated
 
 FURTHER_RESULTS: Final = "…"
+_MOST_NAMED: Final = 5
 
 
 def call_text(event: OperationFields) -> str:
@@ -21,12 +20,12 @@ def call_text(event: OperationFields) -> str:
 
 def violation_text(event: Violated, omitted: int, *, changes_state: bool) -> str:
     """Return what a client saw, and what it could have seen."""
-    possible: Sequence[str] = [each for each in event.possible if each != FURTHER_RESULTS]
+    possible = [each for each in event.possible if each != FURTHER_RESULTS]
     text = f"{event.client}'s {call_text(event)} on key {event.key!r} returned {event.result}, "
     if not possible:
         text += "which no order of the operations allows"
-    elif len(possible) < len(event.possible):
-        text += f"which is impossible, unlike results such as {joined(possible, ' or ')}"
+    elif len(possible) < len(event.possible) or len(possible) > _MOST_NAMED:
+        text += f"but only results such as {joined(possible[-_MOST_NAMED:], ' or ')} were possible"
     else:
         text += f"but only {joined(possible, ' or ')} was possible"
     if omitted:

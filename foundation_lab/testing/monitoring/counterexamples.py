@@ -28,7 +28,7 @@ def breach_of(violated: Verdict, time: float | None) -> Breach:
     if not events:
         return Breach(f"The rule '{rule}' was violated: {why}", rule, time)
     return Breach(
-        f"The rule '{rule}' was violated by the event at t={events[-1].time:g} s: {why}",
+        f"The rule '{rule}' was violated at t={events[-1].time:g} s: {why}",
         rule,
         time,
         tuple(event.sequence for event in events),

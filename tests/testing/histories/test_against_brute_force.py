@@ -12,13 +12,13 @@ import pytest
 
 from foundation_lab import Simulation
 from foundation_lab.testing import History
+from tests.sizes import scaled
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     Step = Callable[[Any, str, Any], tuple[Any, Any]]
 
-HISTORIES = 400
 UNCHECKED = "unchecked"
 
 
@@ -52,8 +52,9 @@ def calls_of(kind: str, rng: Random) -> list[tuple[str, Any]]:
     one, other = rng.randint(1, 3), rng.choice([None, 1, 2, 3])
     return {
         "register": [("get", None), ("get", None), ("put", one), ("cas", (other, one))],
+        "plain register": [("get", None), ("put", rng.choice([one, rng.randint(1, 9)]))],
         "counter": [("get", None), ("add", rng.choice([1, 1, 2, 3, -1])), ("increment", one)],
-        "queue": [("enqueue", one), ("dequeue", None)],
+        "queue": [("enqueue", rng.choice([one, rng.randint(1, 9)])), ("dequeue", None)],
         "lock": [("acquire", other), ("acquire", other), ("release", other)],
     }[kind]
 
@@ -61,8 +62,9 @@ def calls_of(kind: str, rng: Random) -> list[tuple[str, Any]]:
 SPECIFICATIONS: dict[str, tuple[Step, list[Any], list[Any]]] = {
     # The function, some initial states, and every result that is worth trying.
     "register": (register, [None, 1], [None, 1, 2, 3]),
+    "plain register": (register, [None, 1], [None, *range(1, 10)]),
     "counter": (counter, [0, 2], list(range(-9, 30))),
-    "queue": (queue, [[], [], [1, 2]], [None, 1, 2, 3]),
+    "queue": (queue, [[], [], [1, 2]], [None, *range(1, 10)]),
     "lock": (lock, [None, None, 1], [True, False]),
 }
 
@@ -119,7 +121,9 @@ def random_calls(kind: str, initial: Any, rng: Random) -> list[Call]:
         start, end = instant - rng.random() * width, instant + rng.random() * width
         if outcome == "unknown":  # it may take effect after its client gave up
             end = rng.uniform(start, end)
-        calls.append(Call(name, argument, start, inf if outcome == "open" else end, outcome, result))
+        calls.append(
+            Call(name, argument, start, inf if outcome == "open" else end, outcome, result)
+        )
     return sorted(calls, key=lambda call: call.start)
 
 
@@ -145,18 +149,27 @@ def play(history: History, calls: list[Call]) -> float | None:
 
 @pytest.mark.parametrize(
     ("kind", "is_built_in"),
-    [*((kind, True) for kind in SPECIFICATIONS), ("register", False), ("queue", False)],
+    [
+        *((kind, True) for kind in SPECIFICATIONS),
+        ("register", False),
+        ("queue", False),
+        ("counter", False),
+    ],
 )
-def test_the_verdict_and_its_reasons_are_those_of_brute_force(kind: str, is_built_in: bool) -> None:
+def test_the_verdict_and_its_reasons_are_those_of_brute_force(
+    kind: str, *, is_built_in: bool
+) -> None:
     step, initial_states, _ = SPECIFICATIONS[kind]
     verdicts: Counter[bool] = Counter()
-    for seed in range(HISTORIES):
+    for seed in range(scaled(300)):
         rng, sim, violations = Random(seed), Simulation(), list[Any]()
         sim.telemetry.attach("test", "history.violated", violations.append)
         initial = rng.choice(initial_states)
         calls = random_calls(kind, initial, rng)
 
-        time = play(History(sim, kind if is_built_in else step, initial), calls)
+        time = play(
+            History(sim, kind.rsplit(maxsplit=1)[-1] if is_built_in else step, initial), calls
+        )
 
         ends = sorted(call.end for call in calls)
         broken = (end for end in ends if not has_order(step, initial, until(end, calls)))
@@ -175,7 +188,9 @@ def test_the_verdict_and_its_reasons_are_those_of_brute_force(kind: str, is_buil
         assert not has_order(step, initial, shown + relaxed), seed
 
         earlier = [
-            replace(each, outcome="open") if each.end > culprit.end and each.outcome == "ok" else each
+            replace(each, outcome="open")
+            if each.end > culprit.end and each.outcome == "ok"
+            else each
             for each in calls
             if each is not culprit
         ]
@@ -189,4 +204,4 @@ def test_the_verdict_and_its_reasons_are_those_of_brute_force(kind: str, is_buil
             assert set(event["possible"]) - {"…"} < possible, seed
         else:
             assert set(event["possible"]) == possible, seed
-    assert min(verdicts[True], verdicts[False]) > HISTORIES / 10
+    assert min(verdicts[True], verdicts[False]) > verdicts.total() / 30

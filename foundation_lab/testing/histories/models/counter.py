@@ -79,9 +79,14 @@ class Counter(Model):
                 yield from latest
 
     def _making_up(self, state: Any, operation: Operation, spare: Spare) -> Iterator[Move]:
-        """Solve the subset sum problem, with large amounts first, as small ones fit more often."""
+        """Solve the subset sum problem, with plentiful amounts first, to keep some of each."""
         kinds = [members for members in spare.kinds() if members[0].call.argument]
-        kinds.sort(key=lambda members: -abs(members[0].call.argument))
+        kinds.sort(key=lambda members: (-len(members), -abs(members[0].call.argument)))
+        for first, *_ in kinds:  # mostly a single late addition is the truth
+            if (following := self.after(state + first.call.argument, operation)) is not IMPOSSIBLE:
+                yield Move(operation, following, spare.without([first]).spent)
+                if not spare.wants_all_ways:
+                    return
         sums = [members[0].call.argument * len(members) for members in reversed(kinds)]
         # The least and the most that the kinds from each position on can add.
         least = [*accumulate((min(each, 0) for each in sums), initial=0)][::-1]
@@ -93,21 +98,23 @@ class Counter(Model):
             position, total, rest = pending.pop()
             if (following := self.after(total, operation)) is not IMPOSSIBLE:
                 yield Move(operation, following, rest.spent)
-                if spare.is_reusable:
+                if not spare.wants_all_ways:
                     return
                 continue
             yield NOTHING
-            if position == len(kinds) or (spare.is_reusable and (position, total) in seen):
+            if position == len(kinds) or (position, total) in seen:
                 continue
-            seen.add((position, total))
+            if not spare.wants_all_ways:
+                seen.add((position, total))
             members, missing = kinds[position], goal - total
             amount = members[0].call.argument
             bounds = missing - most[position + 1] - slack, missing - least[position + 1] + slack
             fewest, greatest = sorted(bound / amount for bound in bounds)
-            for count in range(max(math.ceil(fewest), 0), min(int(greatest), len(members)) + 1):
-                pending.append(
-                    (position + 1, total + count * amount, rest.without(members[:count]))
-                )
+            counts = range(max(math.ceil(fewest), 0), min(int(greatest), len(members)) + 1)
+            pending += (
+                (position + 1, total + count * amount, rest.without(members[:count]))
+                for count in counts
+            )
 
 
 def _is_number(value: Any) -> bool:

@@ -4,10 +4,11 @@ from __future__ import annotations
 
 from abc import ABC, abstractmethod
 from collections import deque
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from weakref import WeakValueDictionary
 
-from foundation_lab.testing.histories.operations import Call
+from foundation_lab.testing.histories.operations import NO_LABEL, Call
 from foundation_lab.testing.histories.specifications import ANY
 from foundation_lab.testing.histories.values import (
     References,
@@ -21,8 +22,9 @@ from foundation_lab.testing.histories.values import (
 if TYPE_CHECKING:
     from collections.abc import Callable, Hashable, Iterator, Sequence
 
-    from foundation_lab.testing.histories.operations import Operation, Spare
+    from foundation_lab.testing.histories.operations import Operation, Outlook, Spare
 
+    _Chain = tuple[Operation, ...]
     Specification = Callable[[Any, str, Any], tuple[Any, Any]]
 
 IMPOSSIBLE: Final[Any] = object()
@@ -34,6 +36,12 @@ UNCERTAIN: Final[Any] = object()
 NOTHING: Final[Any] = object()
 """What an iterator yields after a step of work without a finding, so that the step is counted."""
 
+LEFT_OUT: Final[Any] = object()
+"""What it yields if it omits something for lack of `Spare.room`."""
+
+_LOOKUPS_PER_STEP: Final = 8
+_MOST_REMEMBERED: Final = 50_000
+
 
 class Move(NamedTuple):
     """A completed operation in an order, with the state and the `Spare.spent` after it."""
@@ -41,6 +49,13 @@ class Move(NamedTuple):
     operation: Operation
     state: Any
     spent: int
+
+
+class Choice(NamedTuple):
+    """The operations to try next. If there is one that `is_certain`, it needs no detours."""
+
+    operations: list[Operation]
+    is_certain: bool = False
 
 
 class Model(ABC):
@@ -68,6 +83,20 @@ class Model(ABC):
         """Return whether a completed operation changes no state in which it has its result."""
         return operation.call.is_read
 
+    def need(self, operation: Operation) -> Hashable:  # noqa: ARG002
+        """Return the label of the calls of which a completed operation needs one before it."""
+        return NO_LABEL
+
+    def worth_trying(
+        self,
+        state: Any,
+        operations: list[Operation],
+        outlook: Outlook,
+        spare: Spare,  # noqa: ARG002
+    ) -> Choice:
+        """Narrow down the operations that can go next, without losing every order."""
+        return Choice(operations)
+
     def after(self, state: Any, operation: Operation) -> Any:
         """Return the state after a completed operation, or `IMPOSSIBLE`."""
         state, result = self.step(state, operation.call)
@@ -80,35 +109,60 @@ class Model(ABC):
 
         A detour may be left out if its optional operations could as well take effect later.
         """
-        for reached, rest in self._reachable(state, spare):
-            if reached is NOTHING:
-                yield NOTHING
+        for reached, chain in self._reachable(state, spare):
+            if reached is NOTHING or reached is LEFT_OUT:
+                yield reached
                 continue
             for operation in operations:
                 following = self.after(reached, operation)
-                yield NOTHING if following is IMPOSSIBLE else Move(operation, following, rest.spent)
+                if following is IMPOSSIBLE or self._can_wait(chain, state, operation, following):
+                    yield NOTHING
+                else:
+                    yield Move(operation, following, spare.without(chain).spent)
 
     def results(self, state: Any, call: Call, spare: Spare) -> Iterator[Any]:
         """Yield at least the results that a call can have now, or after optional operations."""
         yield self.step(state, call)[1]
         for reached, _ in self._reachable(state, spare):
-            yield NOTHING if reached is NOTHING else self.step(reached, call)[1]
+            if reached is NOTHING or reached is LEFT_OUT:
+                yield reached
+            else:
+                yield self.step(reached, call)[1]
 
-    def _reachable(self, start: Any, spare: Spare) -> Iterator[tuple[Any, Spare]]:
-        """Yield the states that optional operations lead to, by the shortest ways first."""
-        ways = {start: [spare.spent]}
-        pending = deque([(start, spare)])
+    def _reachable(self, start: Any, spare: Spare) -> Iterator[tuple[Any, _Chain]]:
+        """Yield the states that chains of optional operations lead to, the shortest first."""
+        ways, kinds = {start: [spare.spent]}, list(spare.kinds())
+        pending: deque[tuple[Any, _Chain, int]] = deque([(start, (), spare.spent)])
         while pending:
-            state, spare = pending.popleft()
-            for first, *_ in spare.kinds():
-                reached, rest = self.step(state, first.call)[0], spare.without([first])
-                known = ways.setdefault(reached, [])
-                if is_dominated(rest.spent, known) or (known and spare.is_reusable):
-                    yield NOTHING, spare
+            state, chain, before = pending.popleft()
+            for count, members in enumerate(kinds):
+                if not count % _LOOKUPS_PER_STEP:
+                    yield NOTHING, ()
+                for operation in members:  # the first that the chain has not spent
+                    if operation not in chain:
+                        break
                 else:
-                    known.append(rest.spent)
-                    pending.append((reached, rest))
-                    yield reached, rest
+                    continue
+                reached, spent = self.step(state, operation.call)[0], before | 1 << operation.index
+                known = ways.setdefault(reached, [])
+                if known and (not spare.wants_all_ways or is_dominated(spent, known)):
+                    continue
+                if len(chain) >= spare.room:
+                    yield LEFT_OUT, ()
+                    return
+                known.append(spent)
+                pending.append((reached, (*chain, operation), spent))
+                yield pending[-1][:2]
+
+    def _can_wait(self, chain: _Chain, state: Any, operation: Operation, goal: Any) -> bool:
+        """Return whether an operation leads to the same state without a chain, or before it."""
+        if (state := self.after(state, operation)) is IMPOSSIBLE:
+            return False
+        for each in chain:
+            if state == goal:
+                return True
+            state = self.step(state, each.call)[0]
+        return bool(state == goal)
 
 
 def is_dominated(spent: int, others: Sequence[int]) -> bool:
@@ -121,11 +175,15 @@ def acknowledged(result: Any) -> Any:
     return UNCERTAIN if frozen(result) is False else ANY
 
 
-@dataclass(frozen=True, slots=True)
-class _State:
-    key: Hashable
-    value: Any = field(compare=False)
-    constants: References = field(compare=False)
+@dataclass(frozen=True, eq=False)
+class _Value:
+    """A state or an argument. Equal ones are the same object, so comparing them costs nothing."""
+
+    value: Any
+    constants: References
+
+    def copy(self) -> Any:
+        return copied(self.value, self.constants)
 
 
 class FunctionModel(Model):
@@ -134,25 +192,27 @@ class FunctionModel(Model):
     def __init__(self, specification: Specification, initial: Any) -> None:
         self._specification = specification
         self._references: References = {}
-        state = self._state(initial)
-        self.initial = self._state(copied(initial, state.constants))
+        self._values: WeakValueDictionary[Hashable, _Value] = WeakValueDictionary()
+        self._steps: dict[tuple[_Value, Hashable], tuple[_Value, Any]] = {}
+        self.initial = self._snapshot(initial)
 
     def call(self, name: str, argument: Any) -> Call:
         """Copy what a client asks for."""
         self._references |= references_in(argument)
-        state = self._state(argument)
-        state = self._state(copied(argument, state.constants))
-        return Call(name, state, (name, state.key))
+        value = self._snapshot(argument)
+        return Call(name, value, (name, value))
 
-    def step(self, state: _State, call: Call) -> tuple[_State, Any]:
+    def step(self, state: _Value, call: Call) -> tuple[_Value, Any]:
         """Return the next state and the `frozen` result."""
-        argument = call.argument
+        if (known := self._steps.get((state, call.kind))) is None:
+            if len(self._steps) == _MOST_REMEMBERED:
+                self._steps.clear()
+            known = self._steps[state, call.kind] = self._ask(state, call)
+        return known
+
+    def _ask(self, state: _Value, call: Call) -> tuple[_Value, Any]:
         try:
-            answer: object = self._specification(
-                copied(state.value, state.constants),
-                call.name,
-                copied(argument.value, argument.constants),
-            )
+            answer: object = self._specification(state.copy(), call.name, call.argument.copy())
         except Exception as error:
             error.add_note(
                 f"The specification got the state {value_text(None, state.value)} and the "
@@ -165,8 +225,14 @@ class FunctionModel(Model):
                 f"The specification returned {value_text(None, answer)} for the operation "
                 f"{call.name!r}. Return a tuple of the next state and the result."
             )
-        return self._state(answer[0]), frozen(answer[1])
+        return self._value(answer[0]), frozen(answer[1])
 
-    def _state(self, value: Any) -> _State:
+    def _snapshot(self, value: Any) -> _Value:
         constants: References = {}
-        return _State(identity(value, self._references, constants), value, constants)
+        identity(value, self._references, constants)
+        return self._value(copied(value, constants))
+
+    def _value(self, value: Any) -> _Value:
+        constants: References = {}
+        key = identity(value, self._references, constants)
+        return self._values.setdefault(key, _Value(value, constants))

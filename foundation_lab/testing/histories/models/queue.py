@@ -11,18 +11,25 @@ from __future__ import annotations
 
 import math
 from bisect import bisect_right, insort
+from itertools import chain, islice
 from operator import attrgetter
 from typing import TYPE_CHECKING, Any, Final
 
-from foundation_lab.testing.histories.models.model import IMPOSSIBLE, Model, Move, acknowledged
+from foundation_lab.testing.histories.models.model import (
+    IMPOSSIBLE,
+    Choice,
+    Model,
+    Move,
+    acknowledged,
+)
 from foundation_lab.testing.histories.operations import Call, Operation
 from foundation_lab.testing.histories.specifications import ANY, queue
 from foundation_lab.testing.histories.values import frozen
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
+    from collections.abc import Hashable, Iterator, Sequence
 
-    from foundation_lab.testing.histories.operations import Spare
+    from foundation_lab.testing.histories.operations import Outlook, Spare
 
 _Items = tuple[Operation, ...]
 
@@ -65,6 +72,42 @@ class Queue(Model):
     def is_read(self, operation: Operation) -> bool:
         """Return whether an operation found the queue empty."""
         return operation.result is None
+
+    def need(self, operation: Operation) -> Hashable:
+        """Return the label of the enqueues of a dequeued item."""
+        return "enqueue", operation.result
+
+    def worth_trying(
+        self, state: _Items, operations: list[Operation], outlook: Outlook, spare: Spare
+    ) -> Choice:
+        """Keep the queue short, which never hurts.
+
+        An enqueue waits until it is due, or its item can be dequeued. An item without an equal goes
+        as soon as it can.
+        """
+        wanted = {self.need(each) for each in operations}
+        for dequeue in operations:
+            label = self.need(dequeue)
+            if dequeue.result is ANY or label in spare.pool.by_label:
+                continue
+            waiting = (item for item in state if item.call.label == label)
+            items = list(islice(chain(waiting, outlook.labelled(label)), 2))
+            if (
+                len(items) == 1
+                and items[0].index < spare.horizon
+                and not _ahead_of(items[0], state)
+            ):
+                return Choice([dequeue if items[0] in state else items[0]], is_certain=True)
+        removable = len(next(spare.labelled(_DEQUEUE.label), []))
+        return Choice(
+            [
+                each
+                for each in operations
+                if each is operations[0]
+                or each.call is _DEQUEUE
+                or (each.call.label in wanted and _ahead_of(each, state) <= removable)
+            ]
+        )
 
     def after(self, state: _Items, operation: Operation) -> Any:
         """Return the state after a completed operation, or `IMPOSSIBLE`."""

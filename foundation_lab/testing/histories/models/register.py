@@ -7,18 +7,19 @@ from typing import TYPE_CHECKING, Any
 from foundation_lab.testing.histories.models.model import (
     IMPOSSIBLE,
     NOTHING,
+    Choice,
     Model,
     Move,
     acknowledged,
 )
-from foundation_lab.testing.histories.operations import Call
+from foundation_lab.testing.histories.operations import NO_LABEL, Call
 from foundation_lab.testing.histories.specifications import register
 from foundation_lab.testing.histories.values import frozen, value_text
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
+    from collections.abc import Hashable, Iterator, Sequence
 
-    from foundation_lab.testing.histories.operations import Operation, Spare
+    from foundation_lab.testing.histories.operations import Operation, Outlook, Spare
 
 
 class Register(Model):
@@ -26,6 +27,7 @@ class Register(Model):
 
     def __init__(self, initial: Any) -> None:
         self.initial = frozen(initial)
+        self._has_cas = False
 
     def call(self, name: str, argument: Any) -> Call:
         """Check and copy what a client asks for."""
@@ -35,6 +37,7 @@ class Register(Model):
                     f"The argument of 'cas' is {value_text(None, argument)}. Pass a pair, as in "
                     "history.op(key, 'cas', (expected, new))."
                 )
+            self._has_cas = True
             pair = frozen(argument[0]), frozen(argument[1])
             return Call(name, pair, (name, pair), pair[1])
         register(None, name)  # raises if the name is unknown
@@ -54,6 +57,31 @@ class Register(Model):
     def is_read(self, operation: Operation) -> bool:
         """Return whether an operation is a read, or a compare-and-set that has not written."""
         return operation.call.is_read or (operation.call.name == "cas" and not operation.result)
+
+    def need(self, operation: Operation) -> Hashable:
+        """Return the value that an operation has seen."""
+        if operation.call.name == "cas":
+            return operation.call.argument[0] if operation.result else NO_LABEL  # type: ignore[no-any-return]
+        return operation.result if operation.call.is_read else NO_LABEL  # type: ignore[no-any-return]
+
+    def worth_trying(
+        self, state: Any, operations: list[Operation], outlook: Outlook, spare: Spare
+    ) -> Choice:
+        """Avoid trying every order of overlapping writes.
+
+        A value that is still needed, and that nothing can write again, must not be overwritten.
+        Once it is no longer needed, a write whose reads can all follow at once may as well go next.
+        """
+        if any(outlook.needing(state)):
+            if any(outlook.labelled(state)) or state in spare.pool.by_label:
+                return Choice(operations)
+            return Choice([each for each in operations if self.need(each) == state])
+        for write in () if self._has_cas else operations:
+            if write.call.is_read or write.horizon > outlook.settled:
+                continue
+            if all(read.index < spare.horizon for read in outlook.needing(write.call.label)):
+                return Choice([write], is_certain=True)
+        return Choice(operations)
 
     def detours(self, state: Any, operations: Sequence[Operation], spare: Spare) -> Iterator[Move]:
         """Yield the ways to give an operation the value that it needs."""
