@@ -89,9 +89,10 @@ class _Trials:
 
     def minimal(self, operations: list[Operation]) -> list[Operation]:
         """Return a part that still conflicts, ends like `operations`, and is recent."""
-        # The write of a stale value may be long ago, and what lies between is mostly not needed.
+        # A stale value may have been written or read long ago, and what lies between is not needed.
         seen = self._seen_by(operations[-1:], self._unfailed()) or []
         seen = [each for each in seen if 0 <= each.rank < len(operations)]
+        seen += [each for each in operations[:-1] if each.result == operations[-1].result][-1:]
         core, size = operations, 1
         while size < len(operations):
             recent = sorted({*seen[-MOST_OPERATIONS:], *operations[-size:]}, key=_RANK)

@@ -3,25 +3,28 @@
 from __future__ import annotations
 
 import math
-from itertools import accumulate
+from itertools import accumulate, islice
 from numbers import Number
 from typing import TYPE_CHECKING, Any, Final
 
 from foundation_lab.testing.histories.models.model import (
     IMPOSSIBLE,
     NOTHING,
+    Choice,
     Model,
     Move,
     acknowledged,
 )
-from foundation_lab.testing.histories.operations import Call
+from foundation_lab.testing.histories.operations import NO_LABEL, Call
 from foundation_lab.testing.histories.specifications import ANY, counter
 from foundation_lab.testing.histories.values import frozen, value_text
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
+    from collections.abc import Hashable, Iterator, Sequence
 
-    from foundation_lab.testing.histories.operations import Operation, Spare
+    from foundation_lab.testing.histories.operations import Operation, Outlook, Spare
+
+_SEES_A_TOTAL: Final = "total"
 
 _ROUNDING: Final = 1e-9
 """Sums of floats depend on their order, so they may differ by this much."""
@@ -32,6 +35,7 @@ class Counter(Model):
 
     def __init__(self, initial: Any) -> None:
         self.initial = _amount("initial", initial, default=0)
+        self._only_grows = True
 
     def call(self, name: str, argument: Any) -> Call:
         """Check what a client asks for."""
@@ -39,6 +43,7 @@ class Counter(Model):
         if name in {"get", "read"}:
             return Call("get", None, "get", is_read=True)
         amount = _amount(f"The argument of {name!r}", argument, default=1)
+        self._only_grows &= amount >= 0
         return Call("add", amount, amount)
 
     def step(self, state: Any, call: Call) -> tuple[Any, Any]:
@@ -51,6 +56,31 @@ class Counter(Model):
         if call.is_read:
             return 0 if result is None else result
         return result if _is_number(result) else acknowledged(result)
+
+    def need(self, operation: Operation) -> Hashable:
+        """Return whether an operation has seen a total."""
+        return _SEES_A_TOTAL if _is_number(operation.result) else NO_LABEL
+
+    def worth_trying(
+        self,
+        state: Any,
+        operations: list[Operation],
+        outlook: Outlook,
+        spare: Spare,  # noqa: ARG002
+    ) -> Choice:
+        """If the total only grows, never pass one that an operation has yet to see."""
+        upcoming = islice(outlook.needing(_SEES_A_TOTAL), 2 * len(operations))
+        if not self._only_grows or not (totals := [each.result for each in upcoming]):
+            return Choice(operations)
+        limit = min(totals) + _tolerance(min(totals), state)
+
+        def fits(operation: Operation) -> bool:
+            if _is_number(operation.result):
+                return bool(state <= limit and operation.result <= limit)
+            total = state + (operation.call.argument or 0)
+            return bool(total <= limit + _tolerance(total, limit))
+
+        return Choice(list(filter(fits, operations)))
 
     def after(self, state: Any, operation: Operation) -> Any:
         """Return the state after a completed operation, or `IMPOSSIBLE`."""

@@ -89,9 +89,9 @@ class Model(ABC):
 
     def worth_trying(
         self,
-        state: Any,
+        state: Any,  # noqa: ARG002
         operations: list[Operation],
-        outlook: Outlook,
+        outlook: Outlook,  # noqa: ARG002
         spare: Spare,  # noqa: ARG002
     ) -> Choice:
         """Narrow down the operations that can go next, without losing every order."""
