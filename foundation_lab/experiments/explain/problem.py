@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, NamedTuple
 
 from foundation_lab.errors import UnknownName
-from foundation_lab.recording.schema import COUNTEREXAMPLE
+from foundation_lab.recording.schema import COUNTEREXAMPLE, UNDECIDED
 
 if TYPE_CHECKING:
     from foundation_lab.recording.schema import Defect, Facts
@@ -41,7 +41,8 @@ def problems_in(facts: Facts) -> list[Problem]:
     if facts.error is not None:
         kind = facts.error.partition(":")[0]
         found.append(Problem("exception", kind, facts.error, facts.until))
-    found += [_of_defect(each, facts) for each in facts.defects if each.kind != "unstarted"]
+    defects = (each for each in facts.defects if each.kind not in {"unstarted", UNDECIDED})
+    found += [_of_defect(each, facts) for each in defects]
     return sorted(found, key=lambda each: (each.time, not each.events))
 
 

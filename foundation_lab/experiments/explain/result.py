@@ -23,6 +23,7 @@ from foundation_lab.experiments.fault_sweep.script import Script
 from foundation_lab.faults.injection import groups_of
 from foundation_lab.prose import code, plain, sentence
 from foundation_lab.recording.fault_names import noun_of_fault
+from foundation_lab.recording.schema import UNDECIDED
 from foundation_lab.units.formatting import (
     count_text,
     duration_text,
@@ -226,6 +227,9 @@ class Explanation(Result):
     @property
     def _what_happened(self) -> str:
         problem = self._problem
+        undecided = [each.text for each in self._facts.defects if each.kind == UNDECIDED]
+        if problem is None and undecided:
+            return f"There is no violation to explain. {undecided[0].removesuffix('.')}"
         if problem is None and not self._facts._rules:
             return "There is nothing to explain: the recording has no verdict of a monitor"
         if problem is None:

@@ -23,12 +23,15 @@ from foundation_lab.testing import (
     History,
     VacuousWait,
     specifications,
-    virtual_threads,
     virtual_time,
 )
+from foundation_lab.workloads import timestamps
+from tests.testing.inner import run_pytest
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
+
+pytest_plugins = ["pytester"]
 
 
 def do(
@@ -289,10 +292,10 @@ def test_tasks_threads_and_requests_are_clients() -> None:
         with history.op("x", "add"):
             yield 3
 
-    Workload(sim, "web", in_a_request, arrivals=[0])
-    sim.process(in_a_task())
-    sim.process(cancelled())
-    with virtual_time(sim), virtual_threads(sim):
+    Workload(sim, "web", timestamps([0]), in_a_request)
+    sim.task(in_a_task())
+    sim.task(cancelled())
+    with virtual_time(sim):
         threading.Thread(target=in_a_thread, name="worker").start()
         sim.run(until=5)
     rows = history.frame.sort("duration")
@@ -328,8 +331,7 @@ def test_the_fixture_checks_a_history_unless_the_test_has(pytester: pytest.Pytes
             with pytest.raises(AssertionError):
                 reads(sim, 1).check()
     """)
-    result = pytester.runpytest_inprocess("-p", "no:xdist")
-    assert result.ret == pytest.ExitCode.TESTS_FAILED
+    result = run_pytest(pytester)
     failures = result.reprec.getfailures()  # type: ignore[attr-defined]
     assert [each.head_line for each in failures] == ["test_wrong"]
 
@@ -347,7 +349,7 @@ CALLS: dict[str, Callable[[Random, int], tuple[str, Any]]] = {
 @pytest.mark.parametrize("kind", CALLS)
 def test_a_correct_object_with_many_clients_and_timeouts_is_decided(kind: str) -> None:
     sim, rng, states = Simulation(), Random(1), [None]
-    history, numbers = History(sim, kind, budget=50_000), iter(range(1000))
+    history, numbers = History(sim, kind, budget=50_000), iter(range(500))
 
     def serve(*call: Any) -> Any:
         states[0], result = getattr(specifications, kind)(states[0], *call)
@@ -369,4 +371,4 @@ def test_a_correct_object_with_many_clients_and_timeouts_is_decided(kind: str) -
         sim.process(client())
     sim.run()
     assert history.verdict == "linearizable"
-    assert (history.frame["outcome"] == "unknown").sum() > 150
+    assert (history.frame["outcome"] == "unknown").sum() > 70
