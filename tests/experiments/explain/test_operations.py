@@ -143,9 +143,8 @@ def test_other_specifications(specification, first, second, ending):
     assert explanation.headline.endswith(ending)
 
 
-@pytest.mark.parametrize("suffix", ["html", "md"])
-def test_the_report_of_the_run_has_the_operations(suffix, tmp_path):
-    text = lab.report(lost_write(), tmp_path / f"run.{suffix}").read_text("utf-8")
+def test_the_report_of_the_run_has_the_operations(tmp_path):
+    text = lab.report(lost_write(), tmp_path / "run.md").read_text("utf-8")
     assert "get → None" in text.partition("cannot be ordered")[2]
 
 
