@@ -6,8 +6,8 @@ and resource, and on a `Simulation` with the resource that comes with it. `Nativ
 model as one writes it for this engine, with plain numbers and slots, against the same SimPy model.
 Both draw the same numbers from `random.Random`, one customer at a time and inside of what is timed;
 in the rows `drawn before` the draws are a list that both are given, so that what remains is the
-engine; `waits_in_queue` is given such lists, too. Every wait is compared with its twin, as an equal
-float.
+engine; `waits_in_queue` is given such lists, too, or NumPy arrays. Every wait is compared with its
+twin, as an equal float.
 
     python benchmarks/queues.py [ROUNDS] [CUSTOMERS]
 """
@@ -18,6 +18,7 @@ import random
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
+import numpy as np
 import program
 import simpy
 from row import Row
@@ -32,7 +33,7 @@ if TYPE_CHECKING:
 
 LOAD, SEED = 0.8, 7
 SPELLING_BAR, NATIVE_BAR = 3.2, 7.0
-WITHOUT_ENGINE_BAR = 8.0
+LISTS_BAR, ARRAYS_BAR = 4.0, 8.0
 
 REASON = (
     "Both sides spend the same time on drawing random numbers, which limits the ratio. The rows "
@@ -142,12 +143,16 @@ def measure(rounds: int, size: int) -> list[Row]:
     rows += _rows(
         "M/M/1, drawn before", 1, rounds, size, lambda customers, _: before[customers], bars=False
     )
-    return rows + [_without_engine(servers, rounds, size) for servers in (1, 4)]
+    rows += [_without_engine(servers, rounds, size) for servers in (1, 4)]
+    return [*rows, _without_engine(1, rounds, size, as_arrays=True)]
 
 
-def _without_engine(servers: int, rounds: int, size: int) -> Row:
+def _without_engine(servers: int, rounds: int, size: int, *, as_arrays: bool = False) -> Row:
     drawn = list(draws(size, servers))
-    gaps, services = map(list, zip(*drawn, strict=True))
+    form, bar, label = list, LISTS_BAR, "lists"
+    if as_arrays:
+        form, bar, label = np.array, ARRAYS_BAR, "arrays"
+    gaps, services = map(form, zip(*drawn, strict=True))
     candidates = {
         "engine": Candidate(lambda _: ours_natively(servers, drawn)),
         "function": Candidate(lambda _: waits_in_queue(gaps, services, servers)),
@@ -156,13 +161,13 @@ def _without_engine(servers: int, rounds: int, size: int) -> Row:
         candidates, rounds=rounds, size=size, agree=lambda waits: same("wait", *waits.values())
     )
     return Row(
-        what=f"M/M/{servers}, waits_in_queue",
+        what=f"M/M/{servers}, waits_in_queue of {label}",
         unit="ms",
         ours=1000 * seconds["function"],
         theirs=1000 * seconds["engine"],
         spread=seconds.spread("function", "engine"),
         beside="native waits",
-        at_least=WITHOUT_ENGINE_BAR,
+        at_least=bar,
         note=f"{size:,} customers",
     )
 

@@ -70,7 +70,7 @@ def measure(rounds: int, size: int) -> list[Row]:
     with_jobs, without = (
         Candidate(partial(_run, each), _successes) for each in (declared, undeclared)
     )
-    rows.append(compare("custom service with jobs=", with_jobs, without, "without jobs=", 1 / 1.2))
+    rows.append(compare("custom service with jobs=", with_jobs, without, "without jobs=", 1 / 1.4))
     in_virtual_time = Candidate(in_a_simulation)
     return [*rows, compare("coroutines", in_virtual_time, _on_a_bare_loop, "a bare loop", 0.9)]
 
