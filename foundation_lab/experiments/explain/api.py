@@ -13,7 +13,7 @@ from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.analytics.run_names import context_of
 from foundation_lab.documents.blocks import Context
 from foundation_lab.errors import InvalidRecording, SimulationFailed
-from foundation_lab.experiments.explain.causes import leading_to
+from foundation_lab.experiments.explain.causes import agents_around, leading_to
 from foundation_lab.experiments.explain.contents import keys_mentioned_by
 from foundation_lab.experiments.explain.history import CHANGE_OF_LIFE, Act, Observed, turns_of
 from foundation_lab.experiments.explain.operations import conflict_of
@@ -285,7 +285,7 @@ def _agents_to_watch(run: Recording, problem: Problem) -> set[str] | None:
     if run.frame(StoredName(CHANGE_OF_LIFE))["agent_id"].n_unique() <= _MOST_AGENTS:
         return None
     turns = turns_of(run, _period_of(run, problem), Observed([], {}, {}), problem.events)
-    return {turn.agent for turn in leading_to(problem, turns, {}, _last_faults(turns))}
+    return agents_around(problem, turns, _last_faults(turns), _MOST_AGENTS)
 
 
 def _last_faults(turns: Sequence[Turn]) -> list[int]:

@@ -18,7 +18,7 @@ from fractions import Fraction
 from functools import lru_cache, partial
 from itertools import chain
 from operator import is_
-from pathlib import PurePosixPath
+from pathlib import PosixPath, WindowsPath
 from types import GetSetDescriptorType, MemberDescriptorType, SimpleNamespace
 from typing import TYPE_CHECKING, Any, Final
 from uuid import UUID
@@ -35,7 +35,7 @@ FEW: Final = 16
 """A container with at most so many members is always copied whole."""
 
 _SCALARS: Final = frozenset({type(None), bool, int, float, str, bytes})
-_CONSTANTS: Final = frozenset({date, datetime, timedelta, Fraction, range, PurePosixPath})
+_CONSTANTS: Final = frozenset({date, datetime, timedelta, Fraction, range, PosixPath, WindowsPath})
 _AS_SCALAR: Final[dict[type, Callable[[Any], Any]]] = {
     str: str.__str__,
     int: int.__int__,

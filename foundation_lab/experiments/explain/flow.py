@@ -146,7 +146,8 @@ class Flow:
         def evidence(write: Write) -> tuple[bool, ...]:
             entry = contents.entry_of(write.path)
             parts = contents.parts_of(entry[1]) if entry else set()
-            is_other = self._subject.concerns_place(write.path) is False
+            is_next_to_key = any(type(e) is int and self._subject.has_key(e + 1) for e in parts)
+            is_other = self._subject.concerns_place(write.path) is False and not is_next_to_key
             if not self._is_rare and (is_other or (found and parts.isdisjoint(found))):
                 return (False,)
             is_named = not parts.isdisjoint(self._keys)

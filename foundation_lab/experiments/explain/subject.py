@@ -9,8 +9,8 @@ the turns that handle ``pay 3`` and ``pay 4`` set ``ram.paid.3`` and ``ram.paid.
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING, Any, Final
+from dataclasses import replace
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from foundation_lab.experiments.explain.contents import mentions_of_event
 from foundation_lab.experiments.explain.history import Act, is_of_operation
@@ -32,13 +32,20 @@ _FEWEST_ENTRIES: Final = 3
 """A shorter list may be a record, such as ``[version, value]``."""
 
 
-@dataclass
-class _Key:
-    """The slots of one kind of key, the keys of the violation, and all that are mentioned."""
+class _Key(NamedTuple):
+    """One kind of key.
+
+    Attributes:
+        slots: Where it occurs.
+        wanted: The keys of the violation.
+        known: All keys that are mentioned.
+        fields: The slots in which the violating events have it, if they do.
+    """
 
     slots: set[Hashable]
     wanted: set[Any]
     known: set[Any]
+    fields: set[Hashable]
 
 
 class Subject:
@@ -72,14 +79,7 @@ class Subject:
             if self._contents.is_rare(write.value):
                 self.values.add(write.value)
             if (entry := self._contents.entry_of(write.path)) and self._has_many(*entry):
-                slot, key = entry
-                parts = self._contents.parts_of(key)
-                if not any(slot in each.slots and parts & each.wanted for each in self._keys):
-                    self._add(
-                        self._key_in(
-                            {slot}, [key, *self._telling(slot, key if type(key) is tuple else ())]
-                        )
-                    )
+                self._include_entry(*entry)
         self._rivals = {
             value
             for value, writes in self._contents.writes.items()
@@ -228,6 +228,7 @@ class Subject:
 
     def _key_in(self, slots: set[Hashable], wanted: Sequence[Any]) -> _Key:
         """Return a key with all slots that agree with some. A text needs to agree only once."""
+        fields = slots - self._stored
         if texts := {each for each in wanted if type(each) is str}:
             for slot, turns in self._turns_with.items():
                 if any(texts & each[slot] for each in turns):
@@ -238,7 +239,7 @@ class Subject:
             slots |= agreeing
             pending += agreeing
         mentioned = (each[slot] for slot in slots - self._stored for each in self._turns_with[slot])
-        return _Key(slots, set(wanted), set().union(*mentioned))
+        return _Key(slots, set(wanted), set().union(*mentioned), fields)
 
     def _agreeing_with(self, slot: Hashable) -> set[Hashable]:
         # Each combination counts once, or an idle phase would make any two counters agree.
@@ -256,6 +257,21 @@ class Subject:
             if count >= _LEAST_AGREEMENT * together[other] and shared[other] > 1
         }
 
+    def _include_entry(self, slot: Hashable, name: Any) -> None:
+        parts = self._contents.parts_of(name)
+        if any(slot in each.slots and parts & each.wanted for each in self._keys):
+            return
+        key = self._key_in(
+            {slot}, [name, *self._telling(slot, name if type(name) is tuple else ())]
+        )
+        for other in self._keys:
+            # A log's index may count from 1, and its positions from 0. A field such as "the last
+            # entry before these" then agrees with both, so it identifies neither.
+            if type(name) is int and name + 1 in other.wanted and other.fields:
+                other.slots.intersection_update(other.fields)
+                key.slots.intersection_update(self._stored)
+        self._add(key)
+
     def _has_many(self, slot: Hashable, key: Any) -> bool:
         keys = set().union(*(each[slot] for each in self._turns_with[slot]))
         return type(key) is not int or len(keys) >= _FEWEST_ENTRIES
@@ -263,5 +279,5 @@ class Subject:
     def _add(self, key: _Key) -> None:
         for other in [each for each in self._keys if each.slots & key.slots]:
             self._keys.remove(other)
-            key = _Key(key.slots | other.slots, key.wanted | other.wanted, key.known | other.known)
+            key = _Key(*map(set.union, key, other))
         self._keys.append(key)

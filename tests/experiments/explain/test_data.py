@@ -124,11 +124,44 @@ def test_of_a_log_only_the_applied_entry_is_shown(command_of):
     assert set(times) - {0} == {4}
 
 
-def quorum(seed=1, store="ram"):
+@pytest.mark.parametrize("command_of", ["set-{}".format, lambda number: 50 + number])
+def test_a_replicated_log_counts_its_indexes_from_one(command_of):
+    def lead(leader):
+        for position in range(8):
+            yield 1
+            entry = {"before": position, "final": position, "command": command_of(position)}
+            leader.send("follower", "append", entry)
+        telemetry.emit("log.applied", index=4, command=command_of(30))
+
+    def follow(follower, message):
+        log = follower.disk.setdefault("log", [])
+        log.append(message.body["command"])
+        if index := message.body["final"]:
+            telemetry.emit("log.applied", index=index, command=log[index - 1])
+
+    def model(seed=1):
+        sim = Simulation(seed)
+        registry = AgentRegistry(sim, network=Network(sim, latency=0.01))
+        registry.register("leader", main=lead)
+        registry.register("follower", behaviour=follow)
+        rule = telemetry.Invariant("same", "log.applied", lambda a, b: True, by="index")
+        testing.monitor(sim, rule).attach()
+        return sim
+
+    explanation = lab.explain(quiet_run(model, until=9))
+
+    assert rows_of(explanation, "changes", "log.applied") == [
+        (4.01, "follower", "changes"),
+        (5.01, "follower", "log.applied"),
+        (8, "leader", "log.applied"),
+    ]
+
+
+def quorum(seed=1, idlers=0):
     """Each of two keys is written at 1 s, and read at 3 s. Other operations are in between."""
 
     def serve(replica, message):
-        data, (key, *value) = getattr(replica, store), message.body
+        data, (key, *value) = replica.ram, message.body
         if value:
             data[key] = value[0]
         if replica.name == "r3":
@@ -154,15 +187,29 @@ def quorum(seed=1, store="ram"):
     sim = Simulation(seed)
     history = testing.History(sim)
     registry = AgentRegistry(sim, network=Network(sim, latency=0.01))
-    for name in ("r1", "r2", "r3"):
+    for name in ("r1", "r2", "r3", *map("idler{}".format, range(idlers))):
         registry.register(name, behaviour=serve)
     registry.register("client", main=use)
     return sim
 
 
-def test_a_lost_write_shows_who_got_missed_and_lost_it_and_what_the_reader_saw():
-    cut = Partition(service="r2", start=0.9, duration=0.115)
-    explanation = lab.explain(quiet_run(quorum, cut, Crash(service="r1", start=2, duration=0.1)))
+LOSS = (
+    Partition(service="r2", start=0.9, duration=0.115),
+    Crash(service="r1", start=2, duration=0.1),
+)
+
+
+def test_without_a_rerun_a_write_still_shows_who_got_it(tmp_path):
+    explanation = lab.explain(quiet_run(quorum, *LOSS).save(tmp_path / "run"))
+
+    assert {(1, "r2", "misses"), (1.01, "r1", "receives"), (1.01, "r3", "receives")} <= set(
+        rows_of(explanation, "misses", "receives")
+    )
+
+
+@pytest.mark.parametrize("idlers", [0, 30])
+def test_a_lost_write_shows_who_got_missed_and_lost_it_and_what_the_reader_saw(idlers):
+    explanation = lab.explain(quiet_run(quorum, *LOSS, overrides={"idlers": idlers}))
 
     assert rows_of(explanation, "changes", "misses", "crashes") == [
         (1, "r2", "misses"),
