@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from itertools import groupby
+from itertools import groupby, islice
 from operator import itemgetter
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
@@ -273,16 +273,16 @@ class _Values:
     def fields(self, fields: Mapping[Any, Any], outer: object = None) -> str:
         texts = [
             f"{self._key((outer,), name)}={self._text(inner_name(outer, name), value)}"
-            for name, value in fields.items()
+            for name, value in islice(fields.items(), _MOST_FIELDS)
         ]
-        return first_few(texts, _MOST_FIELDS, " ")
+        return first_few([*texts, *[""] * (len(fields) - len(texts))], _MOST_FIELDS, " ")
 
     def body(self, sent: Record) -> str:
         """Return the body of a message, whose beginning the recording has, mostly as JSON."""
         text, name = sent["body"], sent["type"]
         seen = self._bodies.get(key_of(sent))
         self._secrets |= secrets_in(name, seen)
-        if text is None:
+        if text is None or type(seen) is bool:  # which is not recorded as JSON
             return "" if seen is None else self._content(name, seen)
         is_cut = sent["size"] > len(text.encode())
         if is_cut:  # a secret that is cut in two could not be recognised

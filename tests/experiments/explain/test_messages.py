@@ -169,6 +169,7 @@ class Session:
         (Login("ann", "opensesame"), "job ['ann', '***']"),
         ({"as": Login("ann", "opensesame")}, "job as=['ann', '***']"),
         (Session(), "job user='ann' password=***"),
+        (True, "job True"),
         ({(1, "a"): 2}, "job (1, 'a')=2"),
     ],
 )
