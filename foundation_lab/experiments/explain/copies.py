@@ -234,7 +234,7 @@ def part_of(container: Any, keys: Iterable[Any]) -> dict[Any, Any]:
 
 
 @lru_cache(maxsize=1024)
-def _base_of(kind: type) -> Any:
+def _base_of(kind: Any) -> Any:
     """Return the built-in container that a class is, `object` if it has fields, or else `None`."""
     if issubclass(kind, (Enum, type, *_AS_SCALAR)):
         return None
@@ -284,7 +284,7 @@ def _attributes_of(value: object) -> list[dict[str, Any]]:
 
 
 def _fields_of(value: Any) -> dict[Any, Any]:
-    kind: type = type(value)
+    kind: Any = type(value)
     declared = _declared_fields(kind)
     if issubclass(kind, tuple):
         return dict(zip(declared or (), tuple.__iter__(value), strict=False))

@@ -157,7 +157,44 @@ def test_a_replicated_log_counts_its_indexes_from_one(command_of):
     ]
 
 
-def quorum(seed=1, idlers=0):
+@pytest.mark.parametrize("idlers", [0, 30])
+def test_replicas_that_nobody_read_also_show_whether_they_got_the_write(idlers):
+    def serve(replica, message):
+        if message.type == "put":
+            replica.disk.update([message.body])
+        else:
+            replica.reply(message, replica.disk.get(message.body))
+
+    def use(client):
+        for key in ("mine", "other"):
+            yield 1
+            for name in ("r1", "r2", "r3", "r4"):
+                client.send(name, "put", (key, f"value of {key}"))
+        for name in ("r1", "r4"):
+            yield 1
+            answer = yield from client.request(name, "mine", type="get")
+            telemetry.emit("row.read", item="mine", got=answer.body)
+
+    def model(seed=1):
+        sim = Simulation(seed)
+        registry = AgentRegistry(sim, network=Network(sim, latency=0.01))
+        for name in ("r1", "r2", "r3", "r4", *map("idler{}".format, range(idlers))):
+            registry.register(name, behaviour=serve)
+        registry.register("client", main=use)
+        testing.monitor(sim, telemetry.Invariant("same", "row.read", lambda a, b: True)).attach()
+        return sim
+
+    cut = Partition(groups=[["client"], ["r3", "r4"]], start=0.5, duration=2)
+
+    assert rows_of(lab.explain(quiet_run(model, cut)), "changes", "misses") == [
+        (1, "r3", "misses"),
+        (1, "r4", "misses"),
+        (1.01, "r1", "changes"),
+        (1.01, "r2", "changes"),
+    ]
+
+
+def quorum(seed=1):
     """Each of two keys is written at 1 s, and read at 3 s. Other operations are in between."""
 
     def serve(replica, message):
@@ -187,7 +224,7 @@ def quorum(seed=1, idlers=0):
     sim = Simulation(seed)
     history = testing.History(sim)
     registry = AgentRegistry(sim, network=Network(sim, latency=0.01))
-    for name in ("r1", "r2", "r3", *map("idler{}".format, range(idlers))):
+    for name in ("r1", "r2", "r3"):
         registry.register(name, behaviour=serve)
     registry.register("client", main=use)
     return sim
@@ -207,9 +244,8 @@ def test_without_a_rerun_a_write_still_shows_who_got_it(tmp_path):
     )
 
 
-@pytest.mark.parametrize("idlers", [0, 30])
-def test_a_lost_write_shows_who_got_missed_and_lost_it_and_what_the_reader_saw(idlers):
-    explanation = lab.explain(quiet_run(quorum, *LOSS, overrides={"idlers": idlers}))
+def test_a_lost_write_shows_who_got_missed_and_lost_it_and_what_the_reader_saw():
+    explanation = lab.explain(quiet_run(quorum, *LOSS))
 
     assert rows_of(explanation, "changes", "misses", "crashes") == [
         (1, "r2", "misses"),
