@@ -37,7 +37,6 @@ if TYPE_CHECKING:
 
     import polars as pl
 
-    from foundation_lab.testing.histories.checker import Verdict
     from foundation_lab.testing.histories.conflicts import Conflict
     from foundation_lab.testing.histories.models.model import Model, Specification
     from foundation_lab.testing.histories.operations import Operation
@@ -149,7 +148,7 @@ class History:
         return Op(self, known, operation, argument, client)
 
     @property
-    def verdict(self) -> Verdict:
+    def verdict(self) -> str:
         """``"linearizable"``, ``"violated"`` or ``"undecided"``, for the operations so far.
 
         Raises:

@@ -208,7 +208,8 @@ class Search:
         return None
 
     def _moves(self, first: int, placed: int, state: Any, spent: int) -> Iterator[Move]:
-        model, distinct = self.model, {}
+        model = self.model
+        distinct: dict[Hashable, Operation] = {}
         for position in self._overlapping[first]:
             operation = self.operations[position]
             if placed >> (position - first) & 1 or operation is self.probe:

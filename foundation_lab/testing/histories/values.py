@@ -71,7 +71,8 @@ def references_in(value: Any) -> References:
         if type(part) in _ATOMS or type(part) is float or id(part) in seen:
             continue
         seen[id(part)] = part
-        if type(part).__eq__ is object.__eq__ or (parts := _parts(part)) is None:
+        kind: Any = type(part)
+        if kind.__eq__ is object.__eq__ or (parts := _parts(part)) is None:
             found[id(part)] = part
         else:
             pending += parts
@@ -86,7 +87,7 @@ def identity(value: Any, references: References, found: References) -> Hashable:
     >>> identity([1], {}, {}) == identity([1], {}, {}) != identity([True], {}, {})
     True
     """
-    kind = type(value)
+    kind: Any = type(value)
     if kind in _ATOMS:
         return kind, value
     if kind is float:

@@ -50,13 +50,14 @@ def lock(state: Any, name: str, holder: Any) -> tuple[Any, Any]:
 
 def calls_of(kind: str, rng: Random) -> list[tuple[str, Any]]:
     one, other = rng.randint(1, 3), rng.choice([None, 1, 2, 3])
-    return {
+    calls: dict[str, list[tuple[str, Any]]] = {
         "register": [("get", None), ("get", None), ("put", one), ("cas", (other, one))],
         "plain register": [("get", None), ("put", rng.choice([one, rng.randint(1, 9)]))],
         "counter": [("get", None), ("add", rng.choice([1, 1, 2, 3, -1])), ("increment", one)],
         "queue": [("enqueue", rng.choice([one, rng.randint(1, 9)])), ("dequeue", None)],
         "lock": [("acquire", other), ("acquire", other), ("release", other)],
-    }[kind]
+    }
+    return calls[kind]
 
 
 SPECIFICATIONS: dict[str, tuple[Step, list[Any], list[Any]]] = {

@@ -29,7 +29,7 @@ from foundation_lab.workloads import timestamps
 from tests.testing.inner import run_pytest
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
+    from collections.abc import Callable, Generator
 
 pytest_plugins = ["pytester"]
 
@@ -174,8 +174,8 @@ def test_secrets_reach_no_event_and_no_message() -> None:
         (lambda sim: History(sim, budget=0), ValueError),
         (lambda sim: [History(sim, name="kv"), History(sim, name="kv")], ValueError),
         (lambda sim: History(sim).op("x", "delete"), UnknownName),
-        (lambda sim: History(sim).op("put", 1), TypeError),
-        (lambda sim: History(sim).op([1], "get"), TypeError),
+        (lambda sim: History(sim).op("put", 1), TypeError),  # type: ignore[arg-type]
+        (lambda sim: History(sim).op([1], "get"), TypeError),  # type: ignore[arg-type]
         (lambda sim: History(sim).op("x", "cas", 1), TypeError),
         (lambda sim: History(sim).op("x", "get").fail(), RuntimeError),
         (lambda sim: History(sim, "counter").op("x", "add", "one"), TypeError),
@@ -263,7 +263,7 @@ def test_a_crash_leaves_the_outcome_unknown() -> None:
     sim = Simulation()
     history = History(sim)
 
-    def write(_agent: Any) -> Iterator[float]:
+    def write(_agent: Any) -> Generator[float, Any, None]:
         with history.op("x", "put", 1):
             yield 10
 
@@ -288,7 +288,7 @@ def test_tasks_threads_and_requests_are_clients() -> None:
         with history.op("x", "add"):
             time.sleep(2)
 
-    def in_a_request() -> Iterator[float]:
+    def in_a_request() -> Generator[float, Any, None]:
         with history.op("x", "add"):
             yield 3
 
@@ -355,7 +355,7 @@ def test_a_correct_object_with_many_clients_and_timeouts_is_decided(kind: str) -
         states[0], result = getattr(specifications, kind)(states[0], *call)
         return result
 
-    def client() -> Iterator[float]:
+    def client() -> Generator[float, Any, None]:
         for number in numbers:
             call = CALLS[kind](rng, number)
             with history.op("x", *call) as op:

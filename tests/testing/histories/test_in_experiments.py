@@ -14,7 +14,7 @@ from foundation_lab.faults import Crash
 from foundation_lab.testing import History, VacuousWait
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Generator
     from pathlib import Path
 
 QUIET: dict[str, Any] = {"workers": 0, "progress": False}
@@ -29,7 +29,7 @@ def tickets(seed: int = 1, *, durable: bool = True, sessions: bool = False) -> S
         memory["issued"] = memory.get("issued", 0) + 1
         server.reply(message, memory["issued"])
 
-    def draw(client: Any) -> Iterator[Any]:
+    def draw(client: Any) -> Generator[Any, Any, None]:
         while True:
             yield 0.05
             session, ticket = PeerSession(client, "draw") if sessions else None, None
@@ -73,7 +73,7 @@ def test_an_undecided_check_passes_nothing_and_is_no_violation() -> None:
         sim = Simulation(seed)
         history = History(sim, budget=1)
 
-        def client() -> Iterator[float]:
+        def client() -> Generator[float, Any, None]:
             with history.op("hard", "put", 1), history.op("hard", "put", 2):
                 yield 1
             with history.op("hard", "get") as op:
@@ -128,7 +128,7 @@ def test_an_operation_that_never_ends_counts_as_stuck() -> None:
         sim = Simulation(seed)
         history = History(sim, name="store")
 
-        def client(start: float, wait: Any) -> Iterator[Any]:
+        def client(start: float, wait: Any) -> Generator[Any, Any, None]:
             yield start
             with history.op("x", "put", 1):
                 yield wait

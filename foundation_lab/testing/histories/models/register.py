@@ -61,8 +61,8 @@ class Register(Model):
     def need(self, operation: Operation) -> Hashable:
         """Return the value that an operation has seen."""
         if operation.call.name == "cas":
-            return operation.call.argument[0] if operation.result else NO_LABEL  # type: ignore[no-any-return]
-        return operation.result if operation.call.is_read else NO_LABEL  # type: ignore[no-any-return]
+            return operation.call.argument[0] if operation.result else NO_LABEL
+        return operation.result if operation.call.is_read else NO_LABEL
 
     def worth_trying(
         self, state: Any, operations: list[Operation], outlook: Outlook, spare: Spare
@@ -110,7 +110,9 @@ class Register(Model):
     ) -> Iterator[Move]:
         """Yield the chains of writes from `state` to `value`, which are traced backwards."""
         following = self.after(value, operation)
-        pending = [] if following is IMPOSSIBLE else [((value,), spare)]
+        if following is IMPOSSIBLE:
+            return
+        pending: list[tuple[tuple[Any, ...], Spare]] = [((value,), spare)]
         while pending:
             chain, spare = pending.pop()
             for write, *_ in spare.labelled(chain[0]):
