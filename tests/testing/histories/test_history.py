@@ -238,6 +238,16 @@ def test_the_few_operations_leave_out_the_unrelated_ones() -> None:
     assert found["possible"] == ["39"]
 
 
+@pytest.mark.parametrize(("lost", "verdict"), [(1, "violated"), (2, "linearizable")])
+def test_each_skipped_item_needs_a_dequeue_of_unknown_outcome(lost: int, verdict: str) -> None:
+    history = History(Simulation(), "queue", initial="abc")
+    for _ in range(lost):
+        with history.op("x", "dequeue") as op:
+            op.unknown()
+    do(history, "dequeue", None, "c")
+    assert history.verdict == verdict
+
+
 def test_a_lock_has_one_holder() -> None:
     history = History(Simulation(), "lock")
     do(history, "acquire", "ann")
