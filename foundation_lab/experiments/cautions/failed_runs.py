@@ -36,7 +36,8 @@ _WAITERS: Final = {waiters.share: waiters for waiters in (REQUESTS, ITEMS)}
 def worst_problem(runs: Collection[Outcome]) -> str:
     """Return a headline on the first kind of `bad_news`; empty if there is none."""
     problems = {
-        "the model had a bug or violated a rule": _has_defect,
+        "the model had a bug or violated a rule": _has_certain_defect,
+        "a rule was undecided": _has_defect,
         "work stalled": has_stalled,
         "sessions ended twice": _ended_twice,
     }
@@ -151,6 +152,10 @@ def on_unserved_requests(settings: Settings) -> Iterator[str]:
 
 def _has_defect(run: Outcome) -> bool:
     return bool(run.defects)
+
+
+def _has_certain_defect(run: Outcome) -> bool:
+    return any(defect.kind != UNDECIDED for defect in run.defects)
 
 
 def _ended_twice(run: Outcome) -> bool:

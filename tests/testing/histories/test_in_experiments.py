@@ -90,11 +90,13 @@ def test_an_undecided_check_passes_nothing_and_is_no_violation() -> None:
         wrong = lab.run(tangled, until=2, overrides={"is_wrong": True})
     with pytest.warns(ModelDefect):
         gate = lab.gate(tangled, until=2, seeds=1, **QUIET)
+    with pytest.warns(ModelDefect):
+        swept = lab.sweep(tangled, until=2, seeds=1, **QUIET)
 
     assert [defect.kind for defect in undecided.facts.defects] == ["undecided"]
     assert [defect.kind for defect in wrong.facts.defects] == ["violation"]
     assert not gate
-    assert "violated" not in f"{gate}{lab.overview(undecided)}{lab.explain(undecided)}"
+    assert "violated" not in f"{gate}{swept}{lab.overview(undecided)}{lab.explain(undecided)}"
     assert "bug" not in f"{gate}{lab.overview(undecided)}{lab.explain(undecided)}"
 
 
