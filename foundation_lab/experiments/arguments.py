@@ -13,6 +13,7 @@ import re
 import sys
 from collections import deque
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 from datetime import date, timedelta
 from decimal import Decimal
 from enum import Enum, IntEnum
@@ -141,7 +142,8 @@ def noted(name: object, value: Any, level: int = 0) -> str:  # noqa: PLR0911  (o
     if isinstance(value, Enum):
         return f"{kind.__name__}.{value.name}"
     if value is None or isinstance(value, _WITH_PLAIN_REPR):
-        return repr(value)
+        with suppress(ValueError):  # Python refuses to print an integer of thousands of digits
+            return repr(value)
     if kind is str and len(value) <= _MOST_CHARACTERS:
         return repr(value)
     if isinstance(value, PurePath):
@@ -178,7 +180,7 @@ def secrets_in(name: object, value: Any) -> dict[str, str]:
         if isinstance(member, bytes):
             member = member.decode("latin-1")
         if (shown := _masked(own_name, member)) is not member:
-            found[str(member)] = shown
+            found[member if isinstance(member, str) else noted(None, member)] = shown
         inner = _members(own_name, member, budget)
         pending += inner
         budget -= len(inner)
@@ -203,6 +205,13 @@ def redacted(value: _T, arguments: Mapping[str, Any]) -> _T:
         return text if shown == text else shown  # it may be of a subclass
 
     return cast("_T", _with_free_texts(value, cleaned))
+
+
+def without_keys(name: object, text: str) -> str:
+    """Return a text without what its name or a key's format shows to be secret. URLs are kept."""
+    if not text or _DURATION.fullmatch(text) or _SWITCH.fullmatch(text):
+        return text
+    return MASK if _is_secret_under(_words(name), text) else _KNOWN_KEY.sub(MASK, text)
 
 
 def scalar(value: Any) -> Any:
@@ -261,11 +270,10 @@ def _masked(name: object, value: Any) -> Any:
 
 @lru_cache(maxsize=1024)  # each run of a sweep notes the same texts
 def _masked_text(words: str, text: str) -> str:
-    if not text or _DURATION.fullmatch(text) or _SWITCH.fullmatch(text):
-        return text
-    if _is_secret_under(words, text):
-        return MASK
-    return _KNOWN_KEY.sub(MASK, without_secrets(text) if _quotes_a_secret(text) else text)
+    shown = without_keys(words, text)
+    if shown != MASK and _quotes_a_secret(text):
+        return without_keys(None, without_secrets(text))
+    return shown
 
 
 def _is_secret_under(words: str, text: str) -> bool:
@@ -325,8 +333,11 @@ def _quotes_a_secret(text: str) -> bool:
 
 def _words(name: object) -> str:
     """Return the words of a name; in a dotted path, only the last key describes the value."""
-    if not isinstance(name, str):
-        return ""
+    return _words_of_text(name) if isinstance(name, str) else ""
+
+
+@lru_cache(maxsize=1024)  # a history asks for each operation
+def _words_of_text(name: str) -> str:
     return words_of(name.rpartition(".")[2])
 
 

@@ -21,6 +21,9 @@ from foundation_lab.telemetry.event import (
 
 DEFAULT_NAME: Final = "linearizable"
 
+FURTHER_RESULTS: Final = "…"
+"""Ends the possible results if there may be more."""
+
 
 class OperationFields(msgspec.Struct, frozen=True, gc=False):
     """The leading fields shared by all events of a history."""

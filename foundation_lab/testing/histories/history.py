@@ -9,13 +9,19 @@ from typing import TYPE_CHECKING, Any, Final, Self
 from weakref import WeakKeyDictionary
 
 from foundation_lab.errors import UnknownName
-from foundation_lab.experiments.arguments import secrets_in
+from foundation_lab.experiments.arguments import without_keys
 from foundation_lab.recording.schema import UNDECIDED
 from foundation_lab.simulation.ending.ending import Breach
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.simulation.invocation import error_name
-from foundation_lab.telemetry.events.history import DEFAULT_NAME, Invoked, Returned, Violated
-from foundation_lab.telemetry.masking import shown_text, without_known
+from foundation_lab.telemetry.events.history import (
+    DEFAULT_NAME,
+    FURTHER_RESULTS,
+    Invoked,
+    Returned,
+    Violated,
+)
+from foundation_lab.telemetry.masking import shown_text
 from foundation_lab.telemetry.real_threads import EMITTING
 from foundation_lab.testing.expecting.failure_message import compose, describe_simulation
 from foundation_lab.testing.expecting.pending import is_kept, keep
@@ -27,7 +33,7 @@ from foundation_lab.testing.histories.models.lock import Lock
 from foundation_lab.testing.histories.models.model import UNCERTAIN, FunctionModel
 from foundation_lab.testing.histories.models.queue import Queue
 from foundation_lab.testing.histories.models.register import Register
-from foundation_lab.testing.histories.values import is_copy_of, thawed, value_text
+from foundation_lab.testing.histories.values import is_copy_of, value_text
 from foundation_lab.testing.past_events import now_in_test
 from foundation_lab.testing.vacuity.vacuous import warn_of_vacuous_check
 from foundation_lab.units.formatting import natural_order, printable, truncated
@@ -106,6 +112,7 @@ class History:
         self._keys: dict[Hashable, _Key] = {}
         self._completed = 0
         self._violation: Breach | None = None
+        self._counterexample: list[str] = []
         self._undecided: Breach | None = None
         self._broken: Exception | None = None
         self._reported: object = None  # the finding that the program has already been given
@@ -175,7 +182,7 @@ class History:
         if isinstance(finding, Exception):
             raise finding
         if finding is not None:
-            lines = [f"  {line}" for line in finding.counterexample.split("; ") if line]
+            lines = [f"  {line}" for line in self._counterexample]
             raise AssertionError(compose(finding.text, lines, describe_simulation(self._sim)))
         self._warn_if_vacuous()
 
@@ -249,7 +256,7 @@ class History:
         possible = [value_text(key.value, result) for result in conflict.possible]
         possible.sort(key=natural_order)
         if not conflict.has_all_results:
-            possible.append(wording.FURTHER_RESULTS)
+            possible.append(FURTHER_RESULTS)
         event = Violated(
             *culprit._fields,
             value_text(key.value, conflict.culprit.result),
@@ -261,14 +268,13 @@ class History:
         time = now_in_test(self._sim)
         is_own_write = isinstance(self._model, FunctionModel) and event.argument is not None
         why = wording.violation_text(event, conflict.omitted, changes_state=is_own_write)
-        values = [*map(thawed, conflict.possible), *(op._values() for op in ops)]
-        masked = partial(without_known, secrets=secrets_in(key.value, values))
+        self._counterexample = [printable(str(op)) for op in ops]
         return Breach(
-            printable(masked(f"The rule '{self.name}' was violated at t={time:g} s: {why}")),
+            printable(f"The rule '{self.name}' was violated at t={time:g} s: {why}"),
             self.name,
             time,
             tuple(sequence for sequence in events if sequence >= 0),
-            printable(masked("; ".join(map(str, ops)))),
+            "; ".join(self._counterexample),
         )
 
     def _require_a_result(self, culprit: Op, conflict: Conflict) -> None:
@@ -335,13 +341,14 @@ class Op:
         history, key, argument = self._history, self._key, self._argument
         with EMITTING:
             running = history._sim.telemetry.running
-            client = self._client
-            if client is None:
-                client = (running.context.owner or running).name
+            if self._client is None:
+                client = str((running.context.owner or running).name)
+            else:
+                client = _label(str(self._client))
             self._fields = (
                 history.name,
                 str(next(history._shared.ids)),
-                str(client),
+                client,
                 key.label,
                 self._name,
                 None if argument is None else value_text(key.value, argument),
@@ -367,9 +374,6 @@ class Op:
             text += f" returned {result}"
         notes = {"ok": "", "failed": ", failed", "unknown": ", outcome unknown"}
         return f"{text} from {self._began:g} to {ended:g} s{notes[outcome]}"
-
-    def _values(self) -> list[Any]:
-        return [self._argument, self.result]
 
     def _declare(self, outcome: str, reason: object) -> None:
         if not self._events or (self._ending is not None and self._ending[0] != outcome):
@@ -447,5 +451,6 @@ def _model_of(specification: Specification | str, initial: Any) -> Model:
 
 def _label(value: object) -> str:
     if isinstance(value, str):
-        return truncated(shown_text(str.__str__(value)), _LONGEST_LABEL)
+        text = without_keys(None, shown_text(str.__str__(value)))
+        return truncated(printable(text), _LONGEST_LABEL)
     return value_text(None, value)

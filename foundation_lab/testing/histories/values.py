@@ -9,12 +9,19 @@ from __future__ import annotations
 
 import copy
 from collections.abc import Hashable, Mapping, Set as AbstractSet
+from contextlib import suppress
 from dataclasses import dataclass, field
 from enum import Enum
 from types import BuiltinFunctionType, FunctionType
 from typing import Any, Final
 
-from foundation_lab.experiments.arguments import fields_of_record, noted, scalar
+from foundation_lab.experiments.arguments import (
+    fields_of_record,
+    inner_name,
+    noted,
+    scalar,
+    without_keys,
+)
 from foundation_lab.telemetry.masking import shown_value
 from foundation_lab.testing.histories.specifications import ANY
 from foundation_lab.units.formatting import truncated
@@ -120,13 +127,12 @@ def _text(name: object, value: Any, level: int) -> str:  # noqa: PLR0911  (one f
     value = scalar(thawed(value))
     kind = type(value)
     if kind in _ATOMS or kind is float:
-        return repr(shown_value(name, value))
+        return _atom_text(name, value)
     if level == _MOST_LEVELS:
         return "…"
 
     def member(own_name: object, part: Any) -> str:
-        is_secret = shown_value(name, "text") != "text"
-        return _text(name if is_secret else own_name, part, level + 1)
+        return _text(inner_name(name, own_name), part, level + 1)
 
     if (fields := fields_of_record(value)) is not None:
         return f"{kind.__name__}({', '.join(f'{k}={member(k, v)}' for k, v in fields.items())})"
@@ -141,6 +147,14 @@ def _text(name: object, value: Any, level: int) -> str:  # noqa: PLR0911  (one f
             return f"[{inner}]"
         return f"({inner},)" if len(value) == 1 else f"({inner})"
     return noted(name, value)
+
+
+def _atom_text(name: object, value: Any) -> str:
+    with suppress(ValueError):  # the name may be an integer with too many digits to print
+        value = shown_value(name, value)
+    if isinstance(value, bytes):
+        return repr(without_keys(name, value.decode("latin-1")).encode("latin-1"))
+    return repr(without_keys(name, value)) if isinstance(value, str) else noted(name, value)
 
 
 def _key(value: Any) -> Hashable:

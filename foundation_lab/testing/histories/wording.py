@@ -2,15 +2,13 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
-from foundation_lab.units.formatting import count_text, joined
+from foundation_lab.recording.possible_results import possible_text
+from foundation_lab.units.formatting import count_text
 
 if TYPE_CHECKING:
     from foundation_lab.telemetry.events.history import OperationFields, Violated
-
-FURTHER_RESULTS: Final = "…"
-_MOST_NAMED: Final = 5
 
 
 def call_text(event: OperationFields) -> str:
@@ -20,14 +18,8 @@ def call_text(event: OperationFields) -> str:
 
 def violation_text(event: Violated, omitted: int, *, changes_state: bool) -> str:
     """Return what a client saw, and what it could have seen."""
-    possible = [each for each in event.possible if each != FURTHER_RESULTS]
     text = f"{event.client}'s {call_text(event)} on key {event.key!r} returned {event.result}, "
-    if not possible:
-        text += "which no order of the operations allows"
-    elif len(possible) < len(event.possible) or len(possible) > _MOST_NAMED:
-        text += f"but only results such as {joined(possible[-_MOST_NAMED:], ' or ')} were possible"
-    else:
-        text += f"but only {joined(possible, ' or ')} was possible"
+    text += f"but {possible_text(event.possible)}"
     if omitted:
         text += f". The conflict also involves {count_text(omitted, 'earlier operation')}"
     if changes_state and event.possible == ("None",):

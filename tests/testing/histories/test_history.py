@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import threading
 import time
+from collections import defaultdict
 from contextlib import suppress
 from dataclasses import dataclass
 from itertools import count
@@ -165,6 +166,38 @@ def test_secrets_reach_no_event_and_no_message() -> None:
     with pytest.raises(AssertionError) as failure:
         history.check()
     assert "hunter2" not in f"{failure.value}{history.frame.rows()}{violation_in(sim)}"
+
+
+@pytest.mark.parametrize("place", ["key", "argument", "result", "client", "reason"])
+def test_a_key_in_a_well_known_format_is_masked_under_any_name(place: str) -> None:
+    sim = Simulation()
+    history = History(sim)
+    texts = defaultdict(lambda: "plain", {place: "sk-" + "hunter2" * 4})
+    with history.op(texts["key"], "put", [texts["argument"]], client=texts["client"]) as op:
+        op.fail(texts["reason"])
+    do(history, "get", None, {"rows": texts["result"].encode()}, key=texts["key"])
+    with pytest.raises(AssertionError) as failure:
+        history.check()
+    assert "hunter2" not in f"{failure.value}{history.frame.rows()}{violation_in(sim)}"
+
+
+@pytest.mark.parametrize("value", [10**5000, (10**5000,), "\ud800"], ids=count())
+def test_a_value_that_cannot_be_printed_is_still_checked(value: Any) -> None:
+    history = History(Simulation())
+    do(history, "put", value, key=value)
+    do(history, "get", None, value, key=value)
+    assert (history.verdict, len(history.frame)) == ("linearizable", 2)
+
+
+def test_a_failed_check_has_one_line_for_each_operation() -> None:
+    history = History(Simulation())
+    do(history, "put", "old; stale")
+    do(history, "put", "new")
+    do(history, "get", None, "old; stale")
+    with pytest.raises(AssertionError) as failure:
+        history.check()
+    lines = str(failure.value).splitlines()[1:4]
+    assert ["old; stale" in line for line in lines] == [True, False, True]
 
 
 @pytest.mark.parametrize(
