@@ -40,6 +40,7 @@ from foundation_lab.recording.origin import model_of
 from foundation_lab.recording.overview import fault_changes_text
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.replay import records
+from foundation_lab.recording.schema import UNDECIDED
 from foundation_lab.telemetry.pattern import StoredName
 from foundation_lab.units.formatting import first_few
 
@@ -148,9 +149,9 @@ def explanation_of(
     run = cast("Recording", whole_run(run))
     problem = problem_named(run.facts, rule)
     if problem is None:
-        return Explanation(run.facts, context_of(run), _needed=Shrunk((), is_minimal=True))
-    if problem.kind == "undecided":  # no step is to blame
-        return Explanation(run.facts, context_of(run), problem)
+        is_undecided = any(each.kind == UNDECIDED for each in run.facts.defects)
+        needed = None if is_undecided else Shrunk((), is_minimal=True)
+        return Explanation(run.facts, context_of(run), _needed=needed)
     found: _Found | str | None = None if is_asked else _ASKED.get(run, {}).get(problem.rule)
     if found is None and reruns and not is_asked:
         found = obstacle_to_unasked_rerun(run)

@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from pydantic_core import from_json
 
+from foundation_lab.experiments.arguments import noted
 from foundation_lab.experiments.explain.copies import FEW, Opaque, part_of
 from foundation_lab.experiments.explain.fates import key_of
 from foundation_lab.experiments.explain.history import SENT, Act, is_of_operation
@@ -216,7 +217,10 @@ def _is_value(value: Any) -> bool:
 
 def _ordered(members: Any) -> Any:
     """Return the members of a tuple, or those of a set in an order that no hash seed changes."""
-    return members if type(members) is tuple else sorted(members, key=str)
+    try:
+        return members if type(members) is tuple else sorted(members, key=str)
+    except ValueError:  # Python refuses to print an integer of thousands of digits
+        return sorted(members, key=lambda each: noted(None, each))
 
 
 def _mentions_in(body: Any, name: str) -> Mentions:

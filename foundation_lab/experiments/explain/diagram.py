@@ -33,7 +33,9 @@ def diagram_of(
 
 def _rows_of(line: Line) -> Iterator[Row]:
     time, own = line.time, {"agent_id": line.agent}
-    if line.act is Act.SENDS:
+    if line.act is Act.SENDS and line.reason is not None:  # no row has its arrival
+        yield Row("event", time, f"{line.reason}: {line.text}", own)
+    elif line.act is Act.SENDS:
         yield Row("departure", time, line.text, {"message": line.message})
     elif line.act in {Act.RECEIVES, Act.MISSES}:
         route = {"from": line.sender, "to": line.agent, "sent": line.sent, "arrived": None}

@@ -72,7 +72,7 @@ class Entry(NamedTuple):
     """One act. Its `place` orders it among the sequence numbers of the events.
 
     The `record` of a message is its arrival or its loss, and `sent` has its body. A message
-    `is_waiting` if its receiver began to handle it only after the problem.
+    `is_waiting` if it arrived, or its receiver began to handle it, only after the problem.
     """
 
     place: float

@@ -12,10 +12,12 @@ import polars as pl
 
 from foundation_lab.charts.shapes.intervals import Interval, Look, intervals
 from foundation_lab.documents.table import Column, Table
+from foundation_lab.experiments.explain.history import SENT
 from foundation_lab.prose import code
+from foundation_lab.recording.possible_results import MOST_NAMED, possible_text
 from foundation_lab.recording.replay import records
 from foundation_lab.telemetry.events.history import Invoked, Returned, Violated
-from foundation_lab.units.formatting import count_text, joined, printable
+from foundation_lab.units.formatting import count_text, printable
 from foundation_lab.units.values import TEXT
 
 if TYPE_CHECKING:
@@ -38,12 +40,6 @@ _COLUMNS: Final[dict[str, Any]] = {
     "end": pl.Float64,
     "possible": pl.List(pl.String),
 }
-
-_FURTHER: Final = "…"
-"""Ends the possible results if there may be more."""
-
-_MOST_RESULTS: Final = 4
-"""The possible results that a sentence names."""
 
 
 class Operation(NamedTuple):
@@ -161,7 +157,7 @@ def conflict_of(run: Events, problem: Problem, redacted: Callable[[str], str]) -
         return printable(redacted(text))
 
     found: dict[str, Operation] = {}
-    for at in sorted({*numbers, *_of_possible_writes(run, last)}):
+    for at in sorted({*numbers, *_of_sources(run, last, numbers)}):
         record = next(records(run, since=at, before=at + 1))
         number, now = record["operation_id"], Operation.of(record, shown)
         if isinstance(record.event, Invoked):
@@ -185,35 +181,27 @@ def _on_key(run: Events, event: type[Invoked | Returned], violated: Record) -> p
     return run.frame(event).filter(pl.col("sequence") < violated.sequence, **same)
 
 
-def _of_possible_writes(run: Events, violated: Record) -> list[int]:
-    """Return the events of the unfinished operations whose argument was a possible result.
+def _of_sources(run: Events, violated: Record, conflict: Sequence[int]) -> list[int]:
+    """Return the events of further operations, which show where the results come from.
 
-    The conflict does not need them, but the reader would wonder where that result comes from.
+    The conflict does not need them, but the reader would wonder. They are the last write of each
+    possible result. If there are no messages to follow, they also include the slowest read that
+    returned the impossible result during the newest other operation, since it may have cached it.
     """
     invoked, returned = _on_key(run, Invoked, violated), _on_key(run, Returned, violated)
-    ended = returned.filter(pl.col("outcome") != "unknown")["operation_id"]
-    writes = invoked.filter(
-        pl.col("argument").is_in(list(violated["possible"][:_MOST_RESULTS])),
-        ~pl.col("operation_id").is_in(ended.implode()),
-    ).unique("argument", keep="last", maintain_order=True)
-    given_up = returned.join(writes, on="operation_id", how="semi")
-    return [*writes["sequence"], *given_up["sequence"]]
+    failed = returned.filter(outcome="failed")
+    writes = invoked.filter(pl.col("argument").is_in(list(violated["possible"][:MOST_NAMED])))
+    writes = writes.join(failed, on="operation_id", how="anti", maintain_order="left")
+    ids = [*writes.unique("argument", keep="last")["operation_id"]]
+    is_other = pl.col("operation_id") != violated["operation_id"]
+    newest = invoked.filter(is_other, pl.col("sequence").is_in(conflict))["sequence"].max()
+    if newest is not None and SENT not in run.counts:
+        reads = returned.filter(is_other, pl.col("sequence") > newest, result=violated["result"])
+        ids += [*reads.sort("duration", "sequence").tail(1)["operation_id"]]
+    is_source = pl.col("operation_id").is_in(ids)
+    return [*invoked.filter(is_source)["sequence"], *returned.filter(is_source)["sequence"]]
 
 
 def frame_of(operations: Iterable[Operation]) -> pl.DataFrame:
     """Return `Explanation.operations`."""
     return pl.DataFrame([each[: len(_COLUMNS)] for each in operations], _COLUMNS, orient="row")
-
-
-def possible_text(results: Sequence[str], mark: Callable[[str], str] = str) -> str:
-    """Return which results an operation could have had.
-
-    >>> possible_text(["1", "2"]), possible_text(["1", "…"])
-    ('only 1 or 2 was possible', 'only other results were possible, such as 1')
-    """
-    known = [mark(each) for each in results if each != _FURTHER]
-    if not known:
-        return "no order of the operations allows that"
-    if len(known) < len(results) or known[_MOST_RESULTS:]:
-        return f"only other results were possible, such as {joined(known[:_MOST_RESULTS], ' or ')}"
-    return f"only {joined(known, ' or ')} was possible"

@@ -15,8 +15,7 @@ class Problem(NamedTuple):
     """Something to explain.
 
     Attributes:
-        kind: ``violation``, ``bug`` for a task that died, ``exception``, or ``undecided`` for a
-            history whose check used up its budget.
+        kind: ``violation``, ``bug`` for a task that died, or ``exception``.
         rule: Its name in every run that has it. That of an exception is its type.
         text: The sentence on it, without a counterexample.
         time: When it occurred, or else the end of the run.
@@ -32,7 +31,7 @@ class Problem(NamedTuple):
     @property
     def has_steps(self) -> bool:
         """Whether it is known where in the run to look. A task dies without a trace."""
-        return self.kind not in {"bug", "undecided"}
+        return self.kind != "bug"
 
 
 def problems_in(facts: Facts) -> list[Problem]:

@@ -92,7 +92,8 @@ class Explanation(Result):
         """The faults that the violation needs, as `inject=` takes them.
 
         The rule breaks with these alone, and holds if any one of them is left out as well. The list
-        is empty if the rule breaks without faults, and ``None`` if the model could not be rerun.
+        is empty if the rule breaks without faults, and ``None`` if the model could not be rerun or
+        the rule is undecided.
         """
         return None if self._needed is None else list(self._needed.faults)
 
@@ -105,8 +106,8 @@ class Explanation(Result):
           ``fault``, ``crashes``, ``stops``, ``restarts``, or the name of an event of the model. An
           operation of a history ``begins``, and ``ends`` or ``returns`` a result, which may be
           ``impossible``. The last row is the ``violation`` or ``exception``. A message is received
-          when its handling begins. If it was overtaken, or a fault came between, it also has a row
-          ``sends``.
+          when its handling begins. If it was overtaken, a fault came between, or it is still on its
+          way, it has a row ``sends``.
         - `detail`: the message, the new values, what a crash lost, or the event's fields.
         - `sender`, `sent`: who sent a message, and when.
         """
@@ -134,8 +135,6 @@ class Explanation(Result):
 
     @property
     def _topic(self) -> str:
-        if self._problem is not None and self._problem.kind == "undecided":
-            return "Why the rule is undecided"
         is_violation = self._problem is None or self._problem.kind == "violation"
         return f"How the {'rule was violated' if is_violation else 'model failed'}"
 
@@ -143,8 +142,6 @@ class Explanation(Result):
     def _card(self) -> Card:
         if self._problem is None:
             return Card(f"{self._what_happened}.", findings=_SCOPE, context=self._context)
-        if self._problem.kind == "undecided":
-            return Card(self._problem.text, context=self._context)
         others = joined([*map(code, self._others)]) if self._others else ""
         headline, cause = self._verdict(self._problem), ""
         if self._conflict is not None:
@@ -153,7 +150,7 @@ class Explanation(Result):
         return Card(
             headline,
             self._steps(),
-            footer=["the steps of an explanation are only the nearest causes"],
+            footer=["the steps show the values' origins and the nearest causes"],
             cautions=self._doubts,
             details=[cause, others and f"the run also broke {others}"],
             context=self._context,

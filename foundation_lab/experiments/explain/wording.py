@@ -14,8 +14,9 @@ from foundation_lab.analytics.traces.fault_rows import Strike
 from foundation_lab.experiments.arguments import inner_name, noted, secrets_in
 from foundation_lab.experiments.explain.fates import key_of
 from foundation_lab.experiments.explain.history import Act, Entry
-from foundation_lab.experiments.explain.operations import Operation, possible_text
+from foundation_lab.experiments.explain.operations import Operation
 from foundation_lab.experiments.explain.state import ABSENT, Change
+from foundation_lab.recording.possible_results import possible_text
 from foundation_lab.telemetry.event import NAMESPACE
 from foundation_lab.telemetry.events.history import Invoked, OperationFields, Violated
 from foundation_lab.telemetry.masking import without_known
@@ -66,10 +67,10 @@ class Line(NamedTuple):
     @property
     def detail(self) -> str:
         """The text, with the sender and the fate of a message."""
+        party = "" if self.sender is None else f" from {printable(self.sender)}"
         if self.receiver is not None:
-            return f"{self.text} to {printable(self.receiver)}"
-        sender = "" if self.sender is None else f" from {printable(self.sender)}"
-        return self.text + sender + ("" if self.reason is None else f" ({self.reason})")
+            party = f" to {printable(self.receiver)}"
+        return self.text + party + ("" if self.reason is None else f" ({self.reason})")
 
     @property
     def names(self) -> list[str]:
@@ -233,7 +234,8 @@ def _of_message(line: Line, entry: Entry, record: Record, values: _Values) -> Li
         line = line._replace(text=values.body(sent), sent=sent.time, message=sent.sequence)
     line = line._replace(text=f"{record['type']} {line.text}".strip(), sender=record["from"])
     if entry.act is Act.SENDS:
-        return line._replace(receiver=record["to"])
+        reason = "still on its way" if entry.is_waiting else None
+        return line._replace(receiver=record["to"], reason=reason)
     return line._replace(reason="not yet handled" if entry.is_waiting else record.get("reason"))
 
 

@@ -1,10 +1,23 @@
 """A story shows where the violating values were written and who lacked them, and no other key."""
 
+from contextlib import suppress
 from dataclasses import dataclass
+from html import unescape
 
 import pytest
 
-from foundation_lab import Crash, Duplication, Partition, Simulation, lab, telemetry, testing
+from foundation_lab import (
+    Crash,
+    Duplication,
+    Latency,
+    Partition,
+    Pause,
+    Simulation,
+    TimedOut,
+    lab,
+    telemetry,
+    testing,
+)
 from foundation_lab.agents import AgentRegistry, Network
 from tests.experiments.explain.models import quiet_run
 
@@ -267,6 +280,7 @@ def test_a_lost_write_shows_who_got_missed_and_lost_it_and_what_the_reader_saw()
     [
         (Partition(service="db -> client", start=2, duration=0.05), [2.01, 2.11]),
         (Duplication(service="client -> db", start=1.99, duration=0.02), [2.01, 2.01]),
+        (Pause(service="db", start=2, duration=0.15), [2.15, 2.15]),
     ],
 )
 def test_a_needed_fault_comes_with_the_request_that_it_repeated(fault, expected):
@@ -293,3 +307,84 @@ def test_a_needed_fault_comes_with_the_request_that_it_repeated(fault, expected)
 
     received = rows_of(lab.explain(quiet_run(model, fault, until=9)), "receives")
     assert [time for time, agent, _ in received if agent == "db" and 2 < time < 3] == expected
+
+
+def register(serve, *calls):
+    """Return a model in which a client makes one call per second: to whom, what, and its value."""
+
+    def model(seed=1):
+        def use(client):
+            for time, (server, name, value) in enumerate(calls, 1):
+                yield sim.at(time)
+                with suppress(TimedOut), history.op("a", name, value) as op:
+                    reply = yield from client.request(server, ("a", value), type=name, timeout=0.5)
+                    op.result = reply.body
+
+        sim = Simulation(seed)
+        history = testing.History(sim)
+        registry = AgentRegistry(sim, network=Network(sim, latency=0.01))
+        for name in ("primary", "backup"):
+            registry.register(name, behaviour=serve)
+        registry.register("client", main=use)
+        return sim
+
+    return model
+
+
+def test_a_replica_that_ignores_a_write_shows_what_it_held():
+    def serve(server, message):
+        key, value = message.body
+        if message.type == "get":
+            server.reply(message, server.disk.get(key))
+        elif message.type == "put":
+            server.send("backup", "copy", (key, (-round(server.sim.now), value)))
+            server.reply(message)
+        elif value > server.disk.get(key, (-9,)):
+            server.disk[key] = value
+
+    calls = [("primary", "put", value) for value in ("first", "second", "third")]
+    explanation = lab.explain(quiet_run(register(serve, *calls, ("primary", "get", None)), until=5))
+
+    assert [row for row in rows_of(explanation, "receives", "changes") if row[1] == "backup"] == [
+        (1.02, "backup", "receives"),
+        (1.02, "backup", "changes"),
+        (3.02, "backup", "receives"),
+    ]
+
+
+def test_a_copy_that_is_still_on_its_way_is_shown():
+    def serve(server, message):
+        key, value = message.body
+        if message.type != "get":
+            server.disk[key] = value
+        if message.type == "put":
+            server.send("backup", "copy", message.body)
+        if message.type != "copy":
+            server.reply(message, server.disk[key])
+
+    calls = ("primary", "put", "old"), ("primary", "put", "new"), ("backup", "get", None)
+    slow = Latency(service="primary -> backup", delay=5, start=1.5, duration=1)
+    explanation = lab.explain(quiet_run(register(serve, *calls), slow, until=4))
+
+    assert rows_of(explanation, "sends") == [(2.01, "primary", "sends")]
+    assert any(
+        "copy ['a', 'new']" in unescape(e.text) for e in explanation.plot().layout.annotations
+    )
+
+
+def test_a_crash_comes_with_the_change_that_it_left_half_done():
+    def serve(bank, message):
+        books = bank.disk.setdefault("books", {"debit": 0, "credit": 0})
+        for side in books if message.type == "put" else ():
+            books[side] += 5
+            yield 0.1
+        bank.reply(message, books["debit"] - books["credit"])
+
+    calls = [("primary", "put", 0)] * 5
+    model = register(serve, *calls, ("primary", "get", None))
+    run = quiet_run(model, Crash(service="primary", start=1.05, duration=0.1), until=7)
+
+    assert rows_of(lab.explain(run), "changes", "crashes")[:2] == [
+        (1.01, "primary", "changes"),
+        (1.05, "primary", "crashes"),
+    ]

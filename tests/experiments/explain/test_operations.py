@@ -5,7 +5,7 @@ from functools import cache, partial
 
 import pytest
 
-from foundation_lab import Crash, Pause, Simulation, TimedOut, lab, testing
+from foundation_lab import Crash, Latency, Pause, Simulation, TimedOut, lab, testing
 from foundation_lab.agents import AgentRegistry, Network
 from tests.experiments.explain.models import charged_twice, quiet_run
 
@@ -143,6 +143,46 @@ def test_other_specifications(specification, first, second, ending):
     assert explanation.headline.endswith(ending)
 
 
+def test_a_result_that_nobody_wrote_comes_with_the_write_that_was_possible():
+    def model(seed=1):
+        history = testing.History(sim := Simulation(seed))
+        for value in (1, 2, 2):
+            with history.op("a", "put", value):
+                pass
+        with history.op("a", "get") as op:
+            op.result = 7
+        return sim
+
+    operations = lab.explain(quiet_run(model)).operations
+    assert operations.select("argument", "result").rows() == [("2", None), (None, "7")]
+
+
+def test_without_messages_a_stale_result_comes_with_the_slow_read_that_cached_it():
+    def model(seed=1):
+        history, rows, cache = testing.History(sim := Simulation(seed)), {}, {}
+
+        def put(value):
+            yield value
+            with history.op("a", "put", value):
+                cache.clear()
+                yield 0.2
+                rows["a"] = value
+
+        def get(time):
+            yield time
+            with history.op("a", "get") as op:
+                op.result = cache.get("a") or rows["a"]
+                if not cache:
+                    yield 0.05
+                    cache["a"] = op.result
+
+        for call in (put(1), put(2), *map(get, (1.5, 2.1, 2.18, 3))):
+            sim.process(call)
+        return sim
+
+    assert lab.explain(quiet_run(model, until=4)).operations["start"].to_list() == [1, 2, 2.1, 3]
+
+
 def test_the_report_of_the_run_has_the_operations(tmp_path):
     text = lab.report(lost_write(), tmp_path / "run.md").read_text("utf-8")
     assert "get → None" in text.partition("cannot be ordered")[2]
@@ -159,8 +199,10 @@ def test_no_output_shows_a_secret_argument_of_the_model():
 
 
 def test_an_undecided_history_has_no_steps_to_blame():
-    plans = {"ann": [(1, "a", "put", "x")], "bo": [(2, "a", "get", None)]}
-    explanation = lab.explain(quiet_run(service, CRASH, overrides={"plans": plans, "budget": 1}))
+    plans = {name: [(1, "a", "put", name)] for name in ("ann", "cy")}
+    plans["bo"] = [(2, "a", "get", None)]
+    late = Latency(service="server -> ann", delay=0.1, start=0.5, duration=1)
+    explanation = lab.explain(quiet_run(service, late, overrides={"plans": plans, "budget": 1}))
 
     assert "undecided" in explanation.headline
     assert (explanation.faults, explanation.frame.height) == (None, 0)

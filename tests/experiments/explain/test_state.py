@@ -145,6 +145,10 @@ def explained(create, change):
         (lambda: [Decimal("sNaN"), np.float64("nan")], lambda x: x.append(1), ["ram.x.2=1"]),
         (lambda: np.zeros(3), lambda x: None, []),
         (lambda: float("nan"), lambda x: None, []),
+        (lambda: [10**5000], lambda x: x.append(range(x[0])), ["ram.x.1=<range>"]),
+        (lambda: {1, (10**5000,)}, lambda x: x.add(10**5000), ["ram.x += {<int>}"]),
+        (dict, lambda x: x.update({10**5000: 1}), ["ram.x.<int>=1"]),
+        (dict, lambda x: x.update(password=10**5000), ["ram.x.password=***"]),
         (lambda: dict.fromkeys(range(50_000), 0), lambda x: x.update({7: 1}), ["ram.x.7=1"]),
     ],
 )
