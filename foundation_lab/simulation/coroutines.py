@@ -175,8 +175,10 @@ class Coroutines:
                 if failure is not None:
                     raise failure from None
             elif process.ok and not delegated.undo(process.value):
-                loop.cancel_at_next_wait(error)
-                return process.value
+                owner = process.context.owner
+                if owner is None or not owner.over:  # a crashed agent gets no result
+                    loop.cancel_at_next_wait(error)
+                    return process.value
             raise
         finally:
             if emitter is not None:
