@@ -323,6 +323,34 @@ def test_agent_runs_when_neither_the_model_nor_a_fault_pauses_it(resumed, end):
     assert (scene.run(), ada.state) == ([end], "idle")
 
 
+@pytest.mark.parametrize("is_wrapped", [False, True])
+def test_fault_holds_a_timer_that_resumes_something_else(is_wrapped):
+    class Job:
+        def resume(self):
+            scene.step()
+
+    def main(_):
+        scene.sim.call_in(2, (lambda: job.resume()) if is_wrapped else job.resume)  # noqa: PLW0108
+
+    scene, job = Scene((1, 5)), Job()
+    assert scene.run(main=main) == [5]
+
+
+def test_timer_that_a_fault_held_still_ends_the_agents_own_pause():
+    def wake():
+        scene.step("wake")
+        scene.ada.resume()
+
+    def main(ada):
+        scene.sim.call_in(2, partial(scene.step, "timer"))
+        scene.sim.call_in(3, wake)
+        ada.pause()
+        yield from scene.sleep(1.5, "sleep")
+
+    scene = Scene((1, 5))
+    assert scene.run(main=main) == [(5, "wake"), (5, "sleep"), (5, "timer")]
+
+
 def test_deadlock_names_the_agent_that_was_never_resumed():
     def main(ada):
         scene.sim.process(scene.sleep(1))

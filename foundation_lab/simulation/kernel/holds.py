@@ -40,6 +40,7 @@ class Hold:
 
     Attributes:
         is_on: Whether the code stands still.
+        is_forced: Whether a fault stops it. If not, a timer that may resume the owner still fires.
     """
 
     __slots__ = (
@@ -52,6 +53,7 @@ class Hold:
         "_steps",
         "_timers",
         "_workers",
+        "is_forced",
         "is_on",
     )
 
@@ -60,7 +62,7 @@ class Hold:
         self._name = name
         self._lost = 0.0  # the seconds of all earlier holds
         self._workers = 0
-        self.is_on = False
+        self.is_on = self.is_forced = False
         if env is not None:
             env._has_holds = True
 
@@ -69,13 +71,14 @@ class Hold:
         """What the held code waits for."""
         return f"agent {self._name!r} to resume"
 
-    def begin(self, on_delay: Callable[[], object]) -> None:
+    def begin(self, on_delay: Callable[[], object], *, is_forced: bool) -> None:
         """Stop the code unless it is stopped; the running one at its next wait.
 
         Args:
             on_delay: Called whenever the hold delays something, and now if it does so already.
+            is_forced: Whether a fault stops it from now on.
         """
-        self._on_delay = on_delay
+        self._on_delay, self.is_forced = on_delay, is_forced
         if not self.is_on:
             self.is_on = True
             self._since: float = self._env._now
@@ -83,6 +86,11 @@ class Hold:
             self._timers: list[Any] = []
             self._over = Wait(self._env, self.description)
             self._env._holds[self] = None
+        elif not is_forced:  # the fault has ended, but the model's own pause has not
+            for timer in [each for each in self._timers if each.may_resume]:
+                self._timers.remove(timer)
+                self._steps.remove(timer)
+                self._env._ready.append(timer)
         if self._steps or self._workers:
             on_delay()
 
