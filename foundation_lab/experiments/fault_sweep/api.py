@@ -214,8 +214,8 @@ def fault_sweep(
         "targets": names,
         "durations": allowed,
         "seeds": None if seeds is None else wanted,
-        "at_most": at_most,
-        "at_least": at_least,
+        "at_most": at_most or None,
+        "at_least": at_least or None,
         "each": each or None,
     }
     return _scheduled(session, search, clocks_in(sim) if jumps else None, own)

@@ -6,6 +6,7 @@ from functools import partial
 from operator import index
 from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
+from foundation_lab.documents import text
 from foundation_lab.documents.blocks import Listing, Paragraph, Section
 from foundation_lab.documents.result import Result
 from foundation_lab.experiments.display import figure_of
@@ -43,7 +44,8 @@ class WithFindings(Result):
     """A result whose rows are runs, each with a column `test`.
 
     A notebook gets one line that names the run by its digest, because the result may have any
-    variable, or none. A report and the command line outlive the process, and get a whole program.
+    variable, or none. A report and printed text, as in the log of a failed test, outlive the
+    process, and get a whole program.
     """
 
     if TYPE_CHECKING:
@@ -56,6 +58,9 @@ class WithFindings(Result):
 
         def recording(self, row: int) -> Recording:
             """Return the run of a row."""
+
+    def __str__(self) -> str:
+        return text.for_stdout(text.render(self._as_section()))
 
     def _further_sections(self) -> list[Block]:
         return []

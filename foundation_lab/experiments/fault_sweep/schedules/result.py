@@ -173,8 +173,6 @@ class FaultSchedules(WithFindings):
         if not self._rows:
             for noun, tried in ("schedules", self.schedules), ("single faults", self.single_faults):
                 yield KeyFigure(f"{noun} that break a rule", "0", f"of {tried:,} tried")
-            if self.longest_fault:
-                yield KeyFigure("longest fault tried", duration_text(self.longest_fault))
             return
         first = self._rows[0]
         noun, count, tried = "schedules", first.schedules, self.schedules
@@ -224,13 +222,13 @@ class FaultSchedules(WithFindings):
             yield text if reason == text else f"in that run, {reason}"
         elif self:
             yield self._on_longest
-            yield "longer faults, other schedules or other seeds may still break a rule"
+            yield "longer faults, other moments or other seeds may still break a rule"
 
     @property
     def _on_longest(self) -> str:
         if not self.longest_fault:
             return ""
-        return f"the longest fault lasted {duration_text(self.longest_fault)}"
+        return f"the longest fault that was tried lasted {duration_text(self.longest_fault)}"
 
     @property
     def _lead(self) -> Lead | None:
@@ -243,7 +241,7 @@ class FaultSchedules(WithFindings):
         if self._without_jumps is None:
             return []
         reason = (
-            f"the model has a {code('NodeClock')}, so its clocks jumped; this leaves them alone"
+            f"the search made each {code('NodeClock')} jump; to leave the clocks alone, run this"
         )
         return [Section("Clock jumps", [Paragraph([reason]), Listing(self._without_jumps)])]
 

@@ -216,6 +216,7 @@ def test_hints_run_as_pasted(schedules, raises, capsys):
     with ignoring_warnings():
         exec(code_under("See why", found._as_section()), {})
         assert expected in " ".join(capsys.readouterr().out.split())
+        assert code_under("See why", found._as_section()) in str(found)  # it outlives the process
         in_notebook = code_under("See why", found._blocks())
         exec(re.sub(r"; (lab\..*)", r"; print(\1)", in_notebook), {"lab": lab})
         assert expected in " ".join(capsys.readouterr().out.split())
