@@ -3,7 +3,7 @@
 import pytest
 
 from foundation_lab import lab
-from tests.experiments.explain.test_operations import lost_write
+from tests.experiments.explain.histories import lost_write
 from tests.reporting.chromium import CHROMIUM, FLAGS, FLAWS, NEEDS_CHROMIUM
 
 pytestmark = NEEDS_CHROMIUM

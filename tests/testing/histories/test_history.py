@@ -302,7 +302,8 @@ def test_a_history_without_completed_operations_is_vacuous() -> None:
 # -- Clients ---------------------------------------------------------------------------------------
 
 
-def test_a_crash_leaves_the_outcome_unknown() -> None:
+@pytest.mark.parametrize("is_coroutine", [False, True])
+def test_a_crash_leaves_the_outcome_unknown(*, is_coroutine: bool) -> None:
     sim = Simulation()
     history = History(sim)
 
@@ -310,7 +311,12 @@ def test_a_crash_leaves_the_outcome_unknown() -> None:
         with history.op("x", "put", 1):
             yield 10
 
-    inject(sim, AgentRegistry(sim).register("ann", main=write), Crash(start=1, duration=100))
+    async def write_and_await(_agent: Any) -> None:
+        with history.op("x", "put", 1):
+            await sim.do(seconds for seconds in [10])
+
+    ann = AgentRegistry(sim).register("ann", main=write_and_await if is_coroutine else write)
+    inject(sim, ann, Crash(start=1, duration=100))
     sim.run(until=2)
     assert history.frame.select("client", "outcome", "time").rows() == [("ann", "unknown", 1)]
 
