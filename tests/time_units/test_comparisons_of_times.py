@@ -41,6 +41,7 @@ ALLOWED = {
     "services/load_balancer/peak_ewma.py: duration > self._seconds": "a maximum",
     "services/load_balancer/peak_ewma.py: now > self._seen": "equal times change nothing",
     "services/circuit_breaker/state_machine.py: duration > limit": "before the exact comparison",
+    "services/custom/job_log.py: last.end < now": "before the exact comparison",
     "services/load_balancer/peak_ewma.py: latency >= FORGOTTEN": "a mark, no measured time",
     "services/rate_limiter/limits.py: now + wait >= time": "rounds a wait up",
     "simulation/simpy_models/plain_events.py: end > began": "SimPy's own instants",
