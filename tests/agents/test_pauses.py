@@ -420,3 +420,22 @@ def test_rerun_of_an_earlier_recording_names_the_changed_pauses(tmp_path):
     with pytest.warns(UserWarning, match=EARLIER_PAUSES):
         loaded = lab.load(tmp_path / "run", asking)
     assert EARLIER_PAUSES in lab.reproduce(loaded).note  # and no warning of an edit
+
+
+@pytest.mark.parametrize(("start", "sent"), [(1, [2, 7, 10]), (3, [7, 10, 13])])
+def test_request_that_outside_code_makes_through_an_agent_waits_for_it(start, sent):
+    sim = Simulation()
+    registry = AgentRegistry(sim, network=Network(sim, latency=0.1))
+    desk = registry.register("desk")
+    registry.register("deaf", behaviour=lambda *_: None)
+    inject(sim, desk, Pause(), when=Window(start=2.5, duration=4.5))
+
+    def outside():
+        yield start + 1
+        with pytest.raises(TimedOut):
+            yield from desk.request("deaf", timeout=3, tries=3)
+
+    sim.process(outside())
+    sim.run(until=20)
+    assert sim.recording.frame(events.coordination.MessageSent)["time"].to_list() == sent
+    assert sim.recording.frame(events.fault.Struck).height == 1

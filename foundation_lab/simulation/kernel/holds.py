@@ -123,6 +123,7 @@ class Hold:
                 yield seconds
             while self.is_on or (self._lost and not reached(end, self._clock())):
                 if self.is_on:
+                    self._on_delay()
                     yield self._over
                 else:
                     yield end - self._clock()
