@@ -1,5 +1,7 @@
 """An agent that is paused, for the tests of pauses."""
 
+# lab: allow-sleep-in-file every sleep is on the virtual clock
+
 import asyncio
 
 from foundation_lab import Backend, Pause, Simulation, Window, inject

@@ -1,5 +1,7 @@
 """A call that a paused agent has already made goes on at its service."""
 
+# lab: allow-sleep-in-file every sleep is on the virtual clock
+
 import asyncio
 from contextvars import ContextVar
 

@@ -1,5 +1,7 @@
 """A pause stops all code of an agent, as SIGSTOP does."""
 
+# lab: allow-sleep-in-file every sleep is on the virtual clock
+
 import asyncio
 import math
 import random

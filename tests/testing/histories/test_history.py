@@ -1,5 +1,7 @@
 """What `History` makes of clients, their values and their failures."""
 
+# lab: allow-sleep-in-file every sleep is on the virtual clock
+
 from __future__ import annotations
 
 import asyncio
