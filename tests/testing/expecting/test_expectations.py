@@ -559,7 +559,8 @@ def test_the_longer_names_are_aliases() -> None:
 
 def test_exactly_the_public_names_can_be_imported() -> None:
     assert sorted(testing.__all__) == testing.__all__
-    assert all(callable(getattr(testing, name)) for name in testing.__all__)
+    uncallable = [name for name in testing.__all__ if not callable(getattr(testing, name))]
+    assert uncallable == ["specifications"]
     assert set(testing.__all__) <= set(dir(testing))
     with pytest.raises(AttributeError, match="no attribute 'assert_nothing'"):
         _ = testing.assert_nothing  # type: ignore[attr-defined]
