@@ -20,6 +20,7 @@ LABEL = re.compile(r"<text[^>]*>(.*?)</text>")
 
 @pytest.mark.parametrize("page", RECIPES)
 @pytest.mark.grid
+@pytest.mark.timeout(300)  # a page may have several fault sweeps
 def test_recipe_prints_what_its_page_shows(page, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     names = run_page(page, tmp_path)
