@@ -199,7 +199,7 @@ def test_facts_include_name_seed_start_and_end() -> None:
         "2026-01-07T12:00:00+00:00",
         60.0,
         exact_parents=True,
-        revision=4,
+        revision=5,
         open_calls={},
         own_failures=DeclaredFailures(),
     )
