@@ -87,7 +87,7 @@ def defects_in(run: Outcome) -> list[Defect]:
 
 
 def open_rules_in(run: Outcome) -> list[Defect]:
-    """Return the rules that a run may have broken, because their checks came to no verdict."""
+    """Return the rules that a run may have broken, because their checks were undecided."""
     return [each for each in run.defects if each.kind == "undecided"]
 
 

@@ -5,7 +5,7 @@ process, a task, a timer or an exception is about to take a step, the kernel loo
 If that is on hold, the step is put aside. At the end of the hold, these steps return to the front
 of the queue, in their order.
 
-A call that a held process has already made goes on, because it runs at another service; see
+A call that a held process has already made continues, because it runs at another service; see
 `service_calls`. Only its result waits.
 """
 

@@ -74,7 +74,7 @@ class _Trials:
     def shortest_prefix(self, completed: list[Operation]) -> list[Operation]:
         """Return the operations up to the first that has no order.
 
-        That is the last one, unless the violation came to light when a write was declared failed.
+        That is the last one, unless a write that was declared failed revealed the violation.
         """
         low, high = len(completed) - 1, len(completed)
         if len(self.checker.order) == len(completed):

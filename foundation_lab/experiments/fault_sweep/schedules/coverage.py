@@ -23,7 +23,7 @@ class Coverage:
         schedules, singles: Those that were judged.
         longest: The duration of the longest fault among them.
         errors: Why some could not be judged.
-        undecided: For each run in which the check of a rule came to no verdict, what it said.
+        undecided: The first undecided rule of each run that has one.
         struck_nothing: Whether all runs are known to have gone as without their faults.
     """
 

@@ -62,7 +62,7 @@ class Queue(Model):
         return Call(name, item, (name, item), (name, item))
 
     def step(self, state: _Items, call: Call) -> tuple[Any, Any]:
-        """Refuse, because the next state depends on when an operation ran."""
+        """Never called: the next state depends on when an operation ran, so `after` gives it."""
         raise NotImplementedError
 
     def observed(self, call: Call, result: Any) -> Any:
