@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from docs.site import generated, keys
+from docs.site import generated, keys, metrics, warning_classes
 from foundation_lab import services
 from foundation_lab.services import Service
 
@@ -24,6 +24,18 @@ SERVICES = sorted(
 def test_examples_keys_and_events_equal_their_source() -> None:
     outdated = [page.relative_to(DOCS).as_posix() for page in generated.outdated()]
     assert not outdated, "run `make manual` (python -m docs.site.generated) and commit docs/"
+
+
+def test_a_metric_without_a_meaning_fails_the_manual(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(metrics, "KEYS", [*metrics.KEYS, "fastest"])
+    with pytest.raises(LookupError, match="fastest"):
+        metrics.page()
+
+
+def test_a_warning_without_a_remedy_fails_the_manual(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.delitem(warning_classes.REMEDIES, "UnstartedCall")  # none of its bases is built in
+    with pytest.raises(LookupError, match="UnstartedCall"):
+        warning_classes.page()
 
 
 def test_a_marker_gets_its_example_once() -> None:

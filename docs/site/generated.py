@@ -6,6 +6,8 @@ They are stored as Markdown, so that the manual reads on a code host as it does 
 |---|---|
 | the block below a line such as `<!-- example: services.Retry -->` | the docstring of this name |
 | `docs/api.md` | the list in `overview.py`, and the first line of each docstring |
+| `docs/metrics.md` | the vocabulary of objectives, and the meanings in `metrics.py` |
+| `docs/warnings.md` | the warning classes, and the remedies in `warning_classes.py` |
 | `docs/reference/keys/` | the models of scenario files |
 | `docs/reference/events/` | the event classes |
 """
@@ -18,7 +20,7 @@ from pathlib import Path
 from pkgutil import resolve_name
 from textwrap import dedent
 
-from docs.site import keys, overview
+from docs.site import keys, metrics, overview, warning_classes
 from foundation_lab.telemetry import Event, catalogue, fields_of
 
 DOCS = Path(__file__).parents[1]
@@ -62,7 +64,8 @@ def outdated() -> dict[Path, str | None]:
     }
     for path, text in (keys.pages() | event_pages()).items():
         wanted[REFERENCE / path] = f"{NOTICE}\n\n{text}"
-    wanted[DOCS / "api.md"] = f"{NOTICE}\n\n{overview.page()}"
+    for name, source in {"api": overview, "metrics": metrics, "warnings": warning_classes}.items():
+        wanted[DOCS / f"{name}.md"] = f"{NOTICE}\n\n{source.page()}"
     return {page: text for page, text in wanted.items() if text != stored.get(page)}
 
 

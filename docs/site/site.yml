@@ -8,7 +8,7 @@ nav:
       - index.md
       - manual.md
       - evidence.md
-      - glossary.md
+      - concepts.md
   - Guide:
       - guide/install.md
       - guide/model.md
@@ -32,9 +32,11 @@ nav:
   - Reference:
       - components.md
       - scenarios.md
+      - metrics.md
       - verdicts.md
       - journeys.md
       - gallery.md
+      - warnings.md
       - pytest.md
       - virtual_time.md
       - alerting.md
