@@ -11,9 +11,9 @@ ONLY_TRIALS = --thorough -m 'trials and not (browser or server or download)'
 # encodings, sockets and the plugin. The first list is the short part that CI runs under Wine.
 WINDOWS_SHORT = tests/test_readme.py tests/virtual_runtime/threads/test_child_processes.py
 WINDOWS_TESTS = tests/test_readme.py tests/test_installation.py tests/cli tests/collecting tests/core tests/output \
-                tests/experiments/reuse tests/experiments/running tests/formats/test_pipes.py \
+                tests/experiments/harness/run_cache tests/experiments/harness/executors tests/formats/test_pipes.py \
                 tests/formats/test_sources.py tests/recording/storage tests/sleep_audit tests/testing/plugin \
-                tests/simulation/patching tests/virtual_runtime
+                tests/virtual_runtime
 # Wine makes files and processes slow, and on Windows a test that times out ends the whole run.
 WINDOWS_PYTEST = .ci/windows -m pytest -q -m 'not special' --timeout 360
 
@@ -58,7 +58,7 @@ release-check:  ## the release jobs; repeat it to resume
 
 check-service: schema manual  ## the tests that concern a new service: make check-service NAME=hedge
 	$(call PART_PYTEST,services) $(SIMULATED_PART_TESTS) tests/services/roles tests/investigation/test_every_service.py \
-	    tests/scenario/test_build.py tests/scenario/services/test_services.py tests/time_units/test_units_of_time.py tests/test_oracles.py \
+	    tests/scenario/test_build.py tests/scenario/sections/services/test_services.py tests/time_units/test_units_of_time.py tests/test_oracles.py \
 	    tests/test_laws_at_events.py::test_invariants_hold_at_every_event_of_a_family \
 	    tests/test_project.py::test_every_service_error_is_exported_at_the_top_level
 

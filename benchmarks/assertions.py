@@ -23,7 +23,7 @@ from row import Row
 from timing import Candidate, compare_times, same
 
 from foundation_lab.simulation.engine import Simulation
-from foundation_lab.simulation.queues.slots import Slots
+from foundation_lab.simulation.resources.slots import Slots
 from foundation_lab.testing import refute_event
 
 if TYPE_CHECKING:

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 
 import simpy
 
-from foundation_lab.simulation.streams import Streams
+from foundation_lab.simulation.randomness.streams import Streams
 
 if TYPE_CHECKING:
     import random

@@ -14,7 +14,7 @@ from importlib.util import find_spec
 from typing import Any
 
 from foundation_lab import lab
-from foundation_lab.experiments.running import idle_workers
+from foundation_lab.experiments.harness.executors import idle_workers
 from foundation_lab.scenario.model import Scenario
 
 RATE, REQUESTS = 0.8, 10_000

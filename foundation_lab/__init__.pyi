@@ -175,17 +175,13 @@ from foundation_lab.services import (
     pool_presets as pool_presets,
     retry_after_or as retry_after_or,
 )
-from foundation_lab.simulation.asyncio_loop.executor import (
-    Inline as Inline,
-    Workers as Workers,
-)
 from foundation_lab.simulation.engine import (
     Simulation as Simulation,
 )
 from foundation_lab.simulation.node_clock import (
     NodeClock as NodeClock,
 )
-from foundation_lab.simulation.queues.disciplines import (
+from foundation_lab.simulation.resources.disciplines import (
     AdaptiveLifo as AdaptiveLifo,
     EarliestDeadline as EarliestDeadline,
     Fifo as Fifo,
@@ -194,9 +190,9 @@ from foundation_lab.simulation.queues.disciplines import (
     Ranked as Ranked,
     Ticket as Ticket,
 )
-from foundation_lab.simulation.queues.fair import Fair as Fair
-from foundation_lab.simulation.queues.fifo_waits import waits_in_queue as waits_in_queue
-from foundation_lab.simulation.queues.resources import (
+from foundation_lab.simulation.resources.fair import Fair as Fair
+from foundation_lab.simulation.resources.fifo_waits import waits_in_queue as waits_in_queue
+from foundation_lab.simulation.resources.resources import (
     Container as Container,
     FilterStore as FilterStore,
     PreemptiveResource as PreemptiveResource,
@@ -205,12 +201,12 @@ from foundation_lab.simulation.queues.resources import (
     Resource as Resource,
     Store as Store,
 )
-from foundation_lab.simulation.queues.shedding import (
+from foundation_lab.simulation.resources.shedding import (
     CoDel as CoDel,
     ControlledDelay as ControlledDelay,
     DeadlineAware as DeadlineAware,
 )
-from foundation_lab.simulation.queues.slots import (
+from foundation_lab.simulation.resources.slots import (
     Slots as Slots,
 )
 from foundation_lab.telemetry import (
@@ -229,10 +225,14 @@ from foundation_lab.telemetry.metrics.metric import (
     Histogram as Histogram,
     Summary as Summary,
 )
-from foundation_lab.testing.exploring.exploration import (
+from foundation_lab.testing.trials.exploration import (
     Exploration as Exploration,
 )
-from foundation_lab.virtual_runtime.loop_factory import (
+from foundation_lab.virtual_runtime.asyncio_loop.executor import (
+    Inline as Inline,
+    Workers as Workers,
+)
+from foundation_lab.virtual_runtime.asyncio_loop.loop_factory import (
     LoopFactory as LoopFactory,
 )
 from foundation_lab.virtual_runtime.threads.patching import (

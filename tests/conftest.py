@@ -19,7 +19,7 @@ from _pytest import pytester
 from hypothesis import HealthCheck, settings
 
 from foundation_lab._user_code.own_code import is_own_module
-from foundation_lab.testing.following import real_work
+from foundation_lab.testing.clocks import real_work
 from tests import bytecode, downloads, selection
 from tests.plugins import RARE_COLLECTIONS, WITHOUT_SLOW_PLUGINS
 
@@ -106,7 +106,7 @@ def pytest_collect_file() -> Generator[None, list[pytest.Collector], list[pytest
 @pytest.fixture(autouse=True)
 def clocks_start_at_the_present() -> None:
     """Forget the times that earlier tests have shown, so that no test depends on their order."""
-    if start_times := sys.modules.get("foundation_lab.simulation.asyncio_loop.clocks.start_times"):
+    if start_times := sys.modules.get("foundation_lab.virtual_runtime.clocks.start_times"):
         start_times.HISTORY.forget()
 
 
@@ -122,7 +122,7 @@ def stopped_threads_are_forgotten() -> None:
 @pytest.fixture(autouse=True)
 def random_is_unseeded() -> None:
     """Forget that an earlier test called `random.seed`, which simulations would respect."""
-    if streams := sys.modules.get("foundation_lab.simulation.streams"):
+    if streams := sys.modules.get("foundation_lab.simulation.randomness.streams"):
         streams._SEQUENCES[-1].restart(random.getstate())
 
 
@@ -176,14 +176,14 @@ def one_worker_process(monkeypatch: pytest.MonkeyPatch) -> None:
 @pytest.fixture
 def without_forks(monkeypatch: pytest.MonkeyPatch) -> None:
     """Search for races as on Windows. Only the search of first use needs forks, which are slow."""
-    descriptors = "foundation_lab.testing.plugin.search_rounds.snapshots._DESCRIPTORS"
+    descriptors = "foundation_lab.testing.races.rounds.snapshots._DESCRIPTORS"
     monkeypatch.setattr(descriptors, Path(__file__).with_name("missing"))
 
 
 FIRST = (
     "tests/virtual_runtime/threads/test_preexisting_locks.py",  # waits for leftover threads
     "tests/testing/plugin/",  # these two fork the process, with all its memory
-    "tests/testing/race_search/",
+    "tests/testing/races/",
 )
 """The tests that run first, in this order, because what other tests leave behind slows them."""
 
@@ -265,7 +265,7 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
 @pytest.fixture
 def built_seeds(monkeypatch):
     """The seed of each call of a model function, counted where no rerun puts it back."""
-    from foundation_lab.experiments.models.function import FunctionSource
+    from foundation_lab.experiments.harness.models.function import FunctionSource
 
     seeds, build = [], FunctionSource.build
     monkeypatch.setattr(

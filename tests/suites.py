@@ -52,8 +52,6 @@ SUITES = {
     "runtime": (
         "tests/core",
         "tests/races",
-        "tests/simulation/asyncio_loop",
-        "tests/simulation/patching",
         "tests/testing",
         "tests/threads",
         "tests/virtual_runtime",

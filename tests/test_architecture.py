@@ -79,7 +79,7 @@ def test_only_two_modules_import_upwards_even_for_types() -> None:
         for imported in graph.find_modules_directly_imported_by(module) - {PACKAGE}
         if height_of[imported] > own
     }
-    assert upwards == {"recording.inputs", "recording.recording"}
+    assert upwards == {"recording.recording", "simulation.coroutines"}
 
 
 def test_readme_example_loads_no_add_on(tmp_path: Path) -> None:

@@ -14,8 +14,8 @@ import pytest
 
 from foundation_lab import agents, distributions, faults, services, simulation, telemetry, workloads
 from foundation_lab.agents import protocols
-from foundation_lab.scenario.services.limits import ConnectionManagerSpec
-from foundation_lab.scenario.services.load_balancer import LoadBalancerSpec
+from foundation_lab.scenario.sections.services.limits import ConnectionManagerSpec
+from foundation_lab.scenario.sections.services.load_balancer import LoadBalancerSpec
 from foundation_lab.simulation import Simulation
 
 NUMBER = re.compile(

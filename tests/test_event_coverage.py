@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
 
 ELSEWHERE = {
-    events.simpy: "simulation/watching/test_watch.py",
+    events.simpy: "simulation/resources/watching/test_watch.py",
     events.agent: "agents/test_taxonomy.py",
     events.alert: "alerting/test_live.py",
     events.coordination: "agents/test_taxonomy.py",

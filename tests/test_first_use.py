@@ -7,8 +7,8 @@ import pytest
 
 from foundation_lab.errors import InvalidFile
 from foundation_lab.scenario import load
-from foundation_lab.scenario.documents import document
 from foundation_lab.scenario.model import Scenario
+from foundation_lab.scenario.yaml import document
 
 ANALYSES = """
 import sys
@@ -60,9 +60,9 @@ def test_a_replay_a_plot_and_a_report_import_only_the_parts_that_their_run_needs
     assert "services.backend.backend" in modules
     assert not modules & {
         "alerting",
-        "analytics.changes.result",
-        "analytics.explore.frame_source",
-        "analytics.queues.queueing",
+        "analytics.comparisons.result",
+        "analytics.toolkit.frame_source",
+        "analytics.queueing.closed_form",
         "experiments.explain.api",
         "pydantic_core",
         "services.queue",

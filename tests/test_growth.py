@@ -46,8 +46,8 @@ from foundation_lab.agents import AgentRegistry, Coordinator, MajorityVote, Netw
 from foundation_lab.agents.protocols import Gossip
 from foundation_lab.analytics.analyses.correlations import compared_series
 from foundation_lab.analytics.calls.recordings import as_recording
-from foundation_lab.analytics.traces.waterfall import waterfall
-from foundation_lab.recording import remembered, sizes
+from foundation_lab.analytics.waterfalls.waterfall import waterfall
+from foundation_lab.recording.cache import remembered, sizes
 from foundation_lab.reporting import views
 from foundation_lab.telemetry import events
 from tests.reporting.pages import render

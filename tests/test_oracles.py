@@ -16,7 +16,7 @@ import foundation_lab
 from foundation_lab import CustomService, Service, Timeout
 from foundation_lab.agents import protocols
 from foundation_lab.faults import Fault
-from foundation_lab.scenario import services
+from foundation_lab.scenario.sections import services
 from foundation_lab.units.quantities import PositiveSeconds
 from foundation_lab.workloads.request import Sender
 from tests.plain_arguments import WRAPPERS

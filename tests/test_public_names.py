@@ -58,6 +58,7 @@ def test_subpackages_load_lazily_as_attributes() -> None:
         "import sys, foundation_lab\n"
         "before = {name for name in sys.modules if name.startswith('foundation_lab')}\n"
         "light = '_interface _interface.garbage _interface.lazy_names _interface.light'\n"
+        "light += ' _interface.loop_class'\n"
         "light = {f'foundation_lab.{name}' for name in light.split()}\n"
         "assert before == {'foundation_lab', *light}, before\n"
         f"for part in {PARTS}:\n"

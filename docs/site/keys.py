@@ -9,32 +9,38 @@ from typing import TYPE_CHECKING, Any, get_args, get_origin
 from pydantic_core import PydanticUndefined
 
 from foundation_lab.scenario.model import Scenario
-from foundation_lab.scenario.recorded_traffic.section import DATE
-from foundation_lab.scenario.schema.distributions import Duration
-from foundation_lab.scenario.schema.section import LENGTH_OF_TIME, NAME
 from foundation_lab.scenario.sections.agents import PROTOCOLS
+from foundation_lab.scenario.sections.base.distributions import Duration
+from foundation_lab.scenario.sections.base.section import LENGTH_OF_TIME
 from foundation_lab.scenario.sections.faults import LastingSection
 from foundation_lab.scenario.sections.objectives import ObjectiveSpec
-from foundation_lab.scenario.sections.workloads import OpenSpec, WorkloadSpec
-from foundation_lab.scenario.services import KINDS
-from foundation_lab.scenario.services.backend import AnyDiscipline, StepSpec, WarmUpSpec
-from foundation_lab.scenario.services.health import WatchSpec
-from foundation_lab.scenario.services.limits import AnyConcurrencyLimit, AnyRateLimit
-from foundation_lab.scenario.services.load_balancer import (
+from foundation_lab.scenario.sections.recorded_traffic.section import DATE
+from foundation_lab.scenario.sections.services import KINDS
+from foundation_lab.scenario.sections.services.backend import AnyDiscipline, StepSpec, WarmUpSpec
+from foundation_lab.scenario.sections.services.health import WatchSpec
+from foundation_lab.scenario.sections.services.limits import AnyConcurrencyLimit, AnyRateLimit
+from foundation_lab.scenario.sections.services.load_balancer import (
     AnyAlgorithm,
     OutlierSpec,
     ScalingPolicySpec,
     ScalingRulesSpec,
 )
-from foundation_lab.scenario.services.policies import AnyBackoff, AnyJitter, AnyWindow, BudgetSpec
-from foundation_lab.scenario.services.service import CallPosition
-from foundation_lab.scenario.services.steps import Alternative, EndpointStep, RecordedSpec
-from foundation_lab.scenario.services.supervisor import ChildSpec
+from foundation_lab.scenario.sections.services.policies import (
+    AnyBackoff,
+    AnyJitter,
+    AnyWindow,
+    BudgetSpec,
+)
+from foundation_lab.scenario.sections.services.service import CallPosition
+from foundation_lab.scenario.sections.services.steps import Alternative, EndpointStep, RecordedSpec
+from foundation_lab.scenario.sections.services.supervisor import ChildSpec
+from foundation_lab.scenario.sections.workloads import OpenSpec, WorkloadSpec
+from foundation_lab.scenario.yaml.names import NAME
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from foundation_lab.scenario.schema.section import Section
+    from foundation_lab.scenario.sections.base.section import Section
 
 
 def members(union: Any) -> list[type[Section]]:

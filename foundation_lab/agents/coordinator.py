@@ -9,7 +9,7 @@ from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.agents.protocols.assignment import Assignment
 from foundation_lab.agents.session import Session
 from foundation_lab.simulation.arguments import whole_or_none
-from foundation_lab.simulation.ending.foreign import warn_if_foreign
+from foundation_lab.simulation.checks.foreign import warn_if_foreign
 from foundation_lab.units.instants import reached
 from foundation_lab.units.quantities import PositiveSeconds, converts_arguments
 

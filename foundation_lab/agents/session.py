@@ -27,7 +27,7 @@ from foundation_lab.errors import (
     SessionFailed,
     SessionTimedOut,
 )
-from foundation_lab.simulation.invocation import error_name, ignore_failure
+from foundation_lab.simulation.calls.invocation import error_name, ignore_failure
 from foundation_lab.simulation.kernel.waiting import trigger
 from foundation_lab.telemetry import events
 from foundation_lab.units.quantities import positive

@@ -13,7 +13,7 @@ from foundation_lab.agents.agent import Agent
 from foundation_lab.agents.network.participant import give
 from foundation_lab.distributions.distribution import as_distribution
 from foundation_lab.errors import UnknownName
-from foundation_lab.simulation.invocation import error_name, invoke
+from foundation_lab.simulation.calls.invocation import error_name, invoke
 from foundation_lab.simulation.kernel.waiting import Wait
 from foundation_lab.telemetry import events
 from foundation_lab.units.quantities import Seconds, converts_arguments

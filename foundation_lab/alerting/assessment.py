@@ -13,7 +13,7 @@ from foundation_lab.alerting.notifying.routing import AlertDelivery
 from foundation_lab.documents.card import Card
 from foundation_lab.documents.result import Result
 from foundation_lab.documents.table import Table
-from foundation_lab.recording.inputs import opened
+from foundation_lab.recording.inputs.opening import opened
 from foundation_lab.telemetry.events.fault import Cleared, Injected
 from foundation_lab.units.clock import Clock
 from foundation_lab.units.instants import passed, reached
@@ -208,7 +208,7 @@ def assess(
 
 def _rows_of(incidents: Iterable[Sequence[Any]] | pl.DataFrame) -> Iterable[Sequence[Any]]:
     """Return start, end and optionally the name of each incident."""
-    from foundation_lab.recording.dataframes import is_frame, to_polars  # noqa: PLC0415  (polars)
+    from foundation_lab.recording.frames.dataframes import is_frame, to_polars  # noqa: PLC0415  (polars)
 
     if not is_frame(incidents):
         return cast("Iterable[Sequence[Any]]", incidents)

@@ -29,15 +29,15 @@ from foundation_lab.alerting.sources import Queryable, SeriesOfImport, epoch_of,
 from foundation_lab.errors import UnknownName, warn
 from foundation_lab.output.reservation import expanded
 from foundation_lab.recording.events import Events
-from foundation_lab.recording.inputs import opened
-from foundation_lab.recording.missing_data import gaps_in
-from foundation_lab.recording.overview import sample_text
+from foundation_lab.recording.inputs.opening import opened
+from foundation_lab.recording.missing_data.cautions import gaps_in
+from foundation_lab.recording.reprs import sample_text
 from foundation_lab.recording.time_arguments import reads_times, seconds_for
 from foundation_lab.telemetry.events.alert import Acknowledged
-from foundation_lab.telemetry.metrics.expression import as_expression, walk
-from foundation_lab.telemetry.metrics.selector import LOOKBACK, Selector, reach
 from foundation_lab.telemetry.metrics.series import source_of
 from foundation_lab.telemetry.pattern import StoredName
+from foundation_lab.telemetry.promql.expression import as_expression, walk
+from foundation_lab.telemetry.promql.selector import LOOKBACK, Selector, reach
 from foundation_lab.telemetry.spelling import is_misspelt
 from foundation_lab.units.clock import Clock
 from foundation_lab.units.instants import passed
@@ -54,8 +54,8 @@ if TYPE_CHECKING:
     from foundation_lab.alerting.on_events.rules import PatternRule, ThresholdRule
     from foundation_lab.alerting.on_series.evaluator import SeriesEvaluator
     from foundation_lab.alerting.on_series.rules import RuleGroup
-    from foundation_lab.telemetry.metrics.expression import Expression
     from foundation_lab.telemetry.metrics.series import Series, SeriesSource
+    from foundation_lab.telemetry.promql.expression import Expression
     from foundation_lab.units.clock import Moment
 
 _MILLISECOND: Final = 0.001
@@ -337,7 +337,7 @@ def _outside_metrics(
     recording: Events, metrics: SeriesSource, rules: Sequence[AlertRule], found: list[Transition]
 ) -> tuple[str, ...]:
     """Return a note on alerts from times that imported logs cover, but imported metrics do not."""
-    from foundation_lab.recording.schema import SAMPLE  # noqa: PLC0415  (slow to import)
+    from foundation_lab.recording.manifest.schema import SAMPLE  # noqa: PLC0415  (slow to import)
 
     times = recording.frame(SAMPLE)["time"]
     first, last, until = times[0], times[-1], recording.facts.until
@@ -369,7 +369,7 @@ def _outside_downloads(
     """
     import polars as pl  # noqa: PLC0415  (slow to import, as is the module below)
 
-    from foundation_lab.recording.schema import SAMPLE  # noqa: PLC0415
+    from foundation_lab.recording.manifest.schema import SAMPLE  # noqa: PLC0415
 
     began: dict[str, list[float]] = {}
     for change in found:

@@ -22,7 +22,7 @@ from foundation_lab.charts.palette import (
 from foundation_lab.charts.shapes.dots import Column, Dots, dots
 from foundation_lab.charts.shapes.lanes import lanes
 from foundation_lab.prose import sentences, statements_of
-from foundation_lab.recording.spans import ALERT_NAME
+from foundation_lab.recording.counts_over_time import ALERT_NAME
 from foundation_lab.units.clock import clock_in
 from foundation_lab.units.formatting import share_text, unit_of
 from foundation_lab.units.values import COUNT, SECONDS

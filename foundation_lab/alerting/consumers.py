@@ -13,8 +13,8 @@ from foundation_lab.alerting.on_events.observation import hearing
 from foundation_lab.alerting.on_series.rules import AlertRule, alert_rules, series_rules
 from foundation_lab.telemetry.events.request import Finished
 from foundation_lab.telemetry.metrics.defaults import base_name
-from foundation_lab.telemetry.metrics.expression import as_expression, walk
-from foundation_lab.telemetry.metrics.selector import Selector
+from foundation_lab.telemetry.promql.expression import as_expression, walk
+from foundation_lab.telemetry.promql.selector import Selector
 
 if TYPE_CHECKING:
     from foundation_lab.recording.events import Events
@@ -24,7 +24,7 @@ def note_on_consumers(recording: Events, rules: Sequence[Any]) -> tuple[str, ...
     """Return the note, if rules read the requests of traces that also have consumers."""
     if not recording.facts.files or not _read_requests(rules):
         return ()
-    from foundation_lab.recording.calls import work_on_messages  # noqa: PLC0415  (polars)
+    from foundation_lab.recording.calls.table import work_on_messages  # noqa: PLC0415  (polars)
 
     is_work = work_on_messages(recording)
     if is_work is None:

@@ -34,8 +34,8 @@ if TYPE_CHECKING:
     from foundation_lab.alerting.on_events.rules import PatternRule, ThresholdRule
     from foundation_lab.alerting.on_series.evaluator import SeriesEvaluator
     from foundation_lab.alerting.on_series.rules import AlertRule, RecordingRule, RuleGroup
+    from foundation_lab.recording.manifest.schema import SentNotification
     from foundation_lab.recording.metrics.service import TelemetryService
-    from foundation_lab.recording.schema import SentNotification
     from foundation_lab.telemetry.bus import Telemetry
     from foundation_lab.telemetry.event import Event
     from foundation_lab.telemetry.record import Record

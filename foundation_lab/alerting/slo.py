@@ -13,17 +13,17 @@ from foundation_lab.alerting.backtest import query
 from foundation_lab.alerting.on_series.rules import AlertRule, RuleGroup
 from foundation_lab.alerting.promql import PROMETHEUS
 from foundation_lab.alerting.sources import Queryable, series_and_end
-from foundation_lab.telemetry.metrics.expression import Number
 from foundation_lab.telemetry.metrics.metric import Metric
-from foundation_lab.telemetry.metrics.selector import Selector, selector
+from foundation_lab.telemetry.promql.expression import Number
+from foundation_lab.telemetry.promql.selector import Selector, selector
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
     import polars as pl
 
-    from foundation_lab.telemetry.metrics.expression import Expression
-    from foundation_lab.telemetry.metrics.notation import Duration
+    from foundation_lab.telemetry.promql.expression import Expression
+    from foundation_lab.telemetry.promql.notation import Duration
 
 Counted: TypeAlias = "Selector | Metric"
 """A counter: its series, or its declaration."""

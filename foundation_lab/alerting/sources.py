@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, TypeAlias
 from foundation_lab.alerting.notifying.recipients import unix_time
 from foundation_lab.alerting.on_series.rules import EVERY
 from foundation_lab.recording.events import Events
-from foundation_lab.recording.inputs import opened
+from foundation_lab.recording.inputs.opening import opened
 from foundation_lab.recording.time_arguments import seconds_for
 from foundation_lab.units.quantities import seconds
 

@@ -11,7 +11,7 @@ from typing import Any, Final
 from foundation_lab.alerting.on_events.rules import ThresholdRule
 from foundation_lab.alerting.on_series.rules import RecordingRule, RuleGroup, alert_rules
 from foundation_lab.errors import UnknownName
-from foundation_lab.telemetry.metrics.expression import (
+from foundation_lab.telemetry.promql.expression import (
     Expression,
     Negation,
     Number,

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 import numpy as np
 
 from foundation_lab.analytics.streams.end_to_end import explored_streams
-from foundation_lab.analytics.usage.reading import usage_rows
+from foundation_lab.analytics.utilisation.reading import usage_rows
 from foundation_lab.charts.drawing.incidents import with_downtime
 from foundation_lab.charts.drawing.labels import short_labels
 from foundation_lab.charts.drawing.scales import round_step
@@ -16,11 +16,11 @@ from foundation_lab.charts.names import Names
 from foundation_lab.charts.palette import COLOURED_NAMES, colours_of
 from foundation_lab.documents.blocks import Context
 from foundation_lab.measures.items import ROUNDING
-from foundation_lab.recording import overview
+from foundation_lab.recording import reprs
+from foundation_lab.recording.cache.remembered import once_per_run
 from foundation_lab.recording.excerpt import whole_run
-from foundation_lab.recording.fault_spans import fault_spans
-from foundation_lab.recording.remembered import once_per_run
-from foundation_lab.recording.time_units import formatter_of
+from foundation_lab.recording.faults.periods import fault_spans
+from foundation_lab.recording.frames.time_units import formatter_of
 from foundation_lab.recording.work.kinds import JOURNEYS, REQUESTS, end_to_end_name
 from foundation_lab.telemetry.events.action import Taken
 from foundation_lab.units.formatting import count_text, number_text
@@ -48,7 +48,7 @@ class Severity(NamedTuple):
 def context_of(run: Events, *, with_resources: bool = True) -> Context:
     """Return a line such as ``slow_payments · seed 7 · 100 s simulated · 1 fault``."""
     names = names_in(run, with_resources=with_resources)
-    return Context(overview.name_of(run.facts), facts_of(run), names)
+    return Context(reprs.name_of(run.facts), facts_of(run), names)
 
 
 def facts_of(run: Events) -> list[str]:
@@ -62,9 +62,9 @@ def facts_of(run: Events) -> list[str]:
         about.append(count_text(faults, "fault") if faults else "no faults")
         if actions := run.counts.get(Taken.event_name):
             about.append(count_text(actions, "action"))
-        about += overview.fault_changes_text(facts)
+        about += reprs.fault_changes_text(facts)
     else:
-        about = [_period(run), overview.sample_text(facts) or ""]
+        about = [_period(run), reprs.sample_text(facts) or ""]
     if facts.status != "complete":
         about.append(facts.status)
     return about

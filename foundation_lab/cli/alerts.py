@@ -200,7 +200,7 @@ def _sets(
     recording: Recording | None, folder: Path, paths: list[Path], *, together: bool
 ) -> dict[str, list[Any]]:
     """Return the sets of rules to evaluate, by name."""
-    from foundation_lab.scenario.alerts.alert_rules import recorded_rules
+    from foundation_lab.scenario.sections.alerts.alert_rules import recorded_rules
 
     if not paths:
         if recording is None:
@@ -273,7 +273,7 @@ def _clock(recording: Recording, start: str | None) -> Clock:
 
 
 def _recipients(file: Path, clock: Clock) -> Recipients:
-    from foundation_lab.scenario.alerts.alertmanager import recipients_in
+    from foundation_lab.scenario.sections.alerts.alertmanager import recipients_in
 
     to = recipients_in(file, note)
     if clock.start is None and any(map(_has_intervals, to.routes)):
@@ -303,7 +303,7 @@ def _draw(found: Assessment, file: Path) -> None:
 def _incidents(recording: Recording | None, given: str, clock: Clock) -> list[Incident]:
     """Return the injected faults, the incidents that are found, or those in a table."""
     from foundation_lab.alerting import known_faults
-    from foundation_lab.scenario.alerts.incidents import incidents_in
+    from foundation_lab.scenario.sections.alerts.incidents import incidents_in
 
     if given == "found":
         return _find_incidents(recording)

@@ -87,7 +87,7 @@ def validate(
     Variants and sweeps are checked too. A model function, such as model.py:shop, is imported and
     called, but its simulation is not run.
     """
-    from foundation_lab.experiments.models.files import reference_in
+    from foundation_lab.experiments.harness.models.files import reference_in
     from foundation_lab.scenario.shipped import shipped_function
 
     results: list[dict[str, Any]] = []
@@ -117,7 +117,7 @@ def validate(
 
 def _check_scenario(path: Path, overrides: list[str]) -> tuple[str, list[str], list[str]]:
     """Return a scenario's name and seed, its notes and its warnings, or raise `InvalidFile`."""
-    from foundation_lab.experiments.models.scenario import ScenarioSource
+    from foundation_lab.experiments.harness.models.scenario import ScenarioSource
     from foundation_lab.scenario.checks.volume import refuse_excessive_load
     from foundation_lab.scenario.load import load_scenario, scenario_warnings
 
@@ -132,9 +132,9 @@ def _check_scenario(path: Path, overrides: list[str]) -> tuple[str, list[str], l
 
 def _check_function(path: Path, overrides: list[str]) -> tuple[str, list[str], list[str]]:
     """Do the same for a model function."""
-    from foundation_lab.experiments.failures import error_text
-    from foundation_lab.experiments.models.function import FunctionSource
-    from foundation_lab.experiments.models.source import function_of
+    from foundation_lab.experiments.harness.failures import error_text
+    from foundation_lab.experiments.harness.models.function import FunctionSource
+    from foundation_lab.experiments.harness.models.source import function_of
     from foundation_lab.telemetry.muting import notifying
 
     with users_code(), notifying(is_allowed=False):
@@ -155,8 +155,8 @@ def schema() -> None:
 
     Editors can use it for completion and validation.
     """
-    from foundation_lab.scenario.documents.document import schema as json_schema
     from foundation_lab.scenario.model import Scenario
+    from foundation_lab.scenario.yaml.document import schema as json_schema
 
     print_json(json_schema(Scenario))
 
@@ -215,8 +215,8 @@ def _description(path: Path, *, check: bool) -> str:
     from foundation_lab.scenario.descriptions import description_in
 
     if check:
-        from foundation_lab.scenario.documents.document import read_yaml
         from foundation_lab.scenario.load import scenario_of
+        from foundation_lab.scenario.yaml.document import read_yaml
 
         scenario_of(read_yaml(path))
     return description_in(path)

@@ -71,7 +71,7 @@ def collect(
     from foundation_lab import collecting
     from foundation_lab.output.ownership import RECORDING, REPORT_NAME
     from foundation_lab.output.reservation import expanded, require_replaceable
-    from foundation_lab.recording.overview import understood
+    from foundation_lab.recording.reprs import understood
 
     if out is not None:
         require_replaceable(expanded(out), RECORDING, force=force, cli=True)

@@ -47,7 +47,7 @@ from foundation_lab.cli.sweep import (
 )
 
 if TYPE_CHECKING:
-    from foundation_lab.experiments.results import Results
+    from foundation_lab.experiments.sweep.results import Results
 
 BASELINE_KEY = "as it is"
 """The key of the baseline, the scenario without any variant, in the JSON output."""
@@ -161,7 +161,7 @@ def _variants(
     scenario: Path, variants: list[str] | None, options: dict[str, Any]
 ) -> tuple[list[dict[str, str | None]], list[str]]:
     """Return the settings to compare, and the labels of those that keep aggregates only."""
-    from foundation_lab.experiments.settings import VARIANT, labels
+    from foundation_lab.experiments.harness.settings import VARIANT, labels
     from foundation_lab.scenario.load import load_scenario
     from foundation_lab.units.quantities import as_seconds
 
@@ -184,7 +184,7 @@ def _metrics(results: Results) -> list[str]:
 
 
 def _print(results: Results, metrics: list[str], figure: str | None, *, as_json: bool) -> None:
-    from foundation_lab.experiments.comparison.view import for_terminal
+    from foundation_lab.experiments.sweep.display.view import for_terminal
 
     if as_json:
         first = {r.setting.get("variant") or BASELINE_KEY: r.finished[0] for r in results.runs}

@@ -118,7 +118,7 @@ def fault_sweep(
 
     With --schedules, also tries random sequences of faults, and exits with code 1 unless it passes.
     """
-    from foundation_lab.experiments.models.files import reference_in
+    from foundation_lab.experiments.harness.models.files import reference_in
 
     given, folder = runnable(scenario, model, overrides), out or folder_for(scenario, "faults")
     if model is None and reference_in(scenario):  # the printed test names it in the same way

@@ -132,7 +132,7 @@ def import_files(
     from foundation_lab.formats.sources import named_by
     from foundation_lab.output.ownership import RECORDING, REPORT_NAME, is_saved
     from foundation_lab.output.reservation import expanded, reserved
-    from foundation_lab.recording.overview import understood
+    from foundation_lab.recording.reprs import understood
     from foundation_lab.recording.storage.parquet_folder import write_folder
 
     first = files[0]

@@ -17,7 +17,7 @@ from foundation_lab.errors import InvalidFile, SimulationFailed
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
-    from foundation_lab.experiments.models.source import Runnable
+    from foundation_lab.experiments.harness.models.source import Runnable
 
 Model = Annotated[
     Path | None,
@@ -34,7 +34,7 @@ _STDERR: Final = 2
 
 def runnable(given: Path, model: Path | None, overrides: list[str] | None) -> Runnable:
     """Return the function or the recording that a command names, or the path of its scenario."""
-    from foundation_lab.experiments.models.source import resolved, with_function
+    from foundation_lab.experiments.harness.models.source import resolved, with_function
 
     with warnings_said(), users_code():
         if model is None:
@@ -51,7 +51,7 @@ def is_function(given: Runnable) -> bool:
 
 def name_of(given: Path) -> str:
     """Return the name under which the results of a model are saved by default."""
-    from foundation_lab.experiments.models.files import reference_in
+    from foundation_lab.experiments.harness.models.files import reference_in
 
     reference = reference_in(given)
     return given.stem if reference is None else reference.name
@@ -63,7 +63,7 @@ def users_code(redacted: Callable[[str], str] = str) -> Iterator[None]:
 
     Python's own exit code would be 1, which means a missed objective.
     """
-    from foundation_lab.experiments.failures import error_text, own_line_of
+    from foundation_lab.experiments.harness.failures import error_text, own_line_of
 
     try:
         with chdir(Path.cwd()), _output_on_stderr():

@@ -49,12 +49,12 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Mapping, Sequence
 
     from foundation_lab.documents.blocks import Block
-    from foundation_lab.experiments.models.function import FunctionSource
-    from foundation_lab.experiments.models.source import Runnable
+    from foundation_lab.experiments.harness.models.function import FunctionSource
+    from foundation_lab.experiments.harness.models.source import Runnable
     from foundation_lab.output.reservation import Output
     from foundation_lab.recording.aggregates.aggregates import Aggregates
+    from foundation_lab.recording.manifest.schema import Facts
     from foundation_lab.recording.recording import Recording
-    from foundation_lab.recording.schema import Facts
     from foundation_lab.reporting.findings.evidence import Evidence
     from foundation_lab.scenario.model import Scenario
     from foundation_lab.units.model_time import TimeUnit
@@ -254,8 +254,8 @@ def _scenario(
     quiet: bool,
 ) -> Scenario:
     """Return the scenario of a file or of a recording, with the changes of the options."""
-    from foundation_lab.experiments.models.source import source_of
-    from foundation_lab.experiments.settings import VARIANT
+    from foundation_lab.experiments.harness.models.source import source_of
+    from foundation_lab.experiments.harness.settings import VARIANT
     from foundation_lab.scenario.load import load_scenario
     from foundation_lab.units.quantities import seconds
 
@@ -276,7 +276,7 @@ def _scenario(
 
 def _with_faults_of(given: Runnable, chosen: Scenario) -> Runnable:
     """Return a scenario with the injected faults of its recording, which are not part of it."""
-    from foundation_lab.experiments.models.source import Prepared, source_of, with_faults
+    from foundation_lab.experiments.harness.models.source import Prepared, source_of, with_faults
 
     if isinstance(given, Path):
         return chosen
@@ -287,9 +287,9 @@ def _with_faults_of(given: Runnable, chosen: Scenario) -> Runnable:
 def _run_function(
     given: Runnable, changes: dict[str, Any], keep: Keep, row_limit: int | None, saving: _Saving
 ) -> None:
-    from foundation_lab.experiments.failures import own_line_of
-    from foundation_lab.experiments.models.source import source_of
-    from foundation_lab.simulation.ending.ending import warn_of_defects, warn_of_estimates
+    from foundation_lab.experiments.harness.failures import own_line_of
+    from foundation_lab.experiments.harness.models.source import source_of
+    from foundation_lab.simulation.checks.end_of_run import warn_of_defects, warn_of_estimates
 
     with warnings_said(), users_code():
         source = cast("FunctionSource", source_of(given, **changes)).checked()
@@ -352,7 +352,7 @@ def _run_script(
     time_unit: TimeUnit | None,
     saving: _Saving,
 ) -> None:
-    from foundation_lab.simulation.ending.plausibility import LostWait
+    from foundation_lab.simulation.checks.plausibility import LostWait
 
     if isinstance(warm_up, str) and time_unit is None:
         refuse(
@@ -445,7 +445,7 @@ def _write_report(evidence: Evidence, saved: Saved) -> tuple[Saved, Path | None]
 def _report_rules(chosen: Scenario, recording: Recording) -> None:
     """Print how the rules on series were evaluated, and which evaluations failed."""
     from foundation_lab.alerting.on_series.rules import series_rules
-    from foundation_lab.scenario.alerts.alert_rules import rules_of
+    from foundation_lab.scenario.sections.alerts.alert_rules import rules_of
 
     if series_rules(rules := rules_of(chosen.alerts)):
         history = lab.feed_events(recording, rules=rules).alerts
@@ -455,7 +455,7 @@ def _report_rules(chosen: Scenario, recording: Recording) -> None:
 
 
 def _warn_of_lost_waits(facts: Facts) -> None:
-    from foundation_lab.recording.missing_data import gaps_in
+    from foundation_lab.recording.missing_data.cautions import gaps_in
 
     for caution in facts._all_cautions:
         if not caution.is_about_a_fault and caution.kind not in gaps_in(facts):
@@ -509,7 +509,7 @@ def _end(
     failure: SimulationFailed | None, run: Recording | Aggregates, subject: str, saved: Saved
 ) -> None:
     """End the command with the exit code for a failure, an interrupt or a missed objective."""
-    from foundation_lab.analytics.judging.single_run import verdict_on
+    from foundation_lab.analytics.verdicts.single_run import verdict_on
     from foundation_lab.output.scratch import DiskFull
 
     if saved.disk_error is not None:

@@ -42,7 +42,7 @@ from foundation_lab.errors import MissingExtra, ModelFailed
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
-    from foundation_lab.experiments.results import Results
+    from foundation_lab.experiments.sweep.results import Results
     from foundation_lab.output.reservation import Output
 
 MOST_VALUES: Final = 100_000
@@ -156,7 +156,7 @@ def sweep(
     Prints each metric with its confidence interval, and marks statistically significant differences
     with *. Without --vary or --variant, the settings come from the scenario's sweep section.
     """
-    from foundation_lab.experiments.comparison.view import for_terminal
+    from foundation_lab.experiments.sweep.display.view import for_terminal
     from foundation_lab.output.ownership import VIEW
     from foundation_lab.output.reservation import reserved
 
@@ -283,7 +283,7 @@ def sensitivity(
 
     Measures success rate and latency unless you pass --metric.
     """
-    from foundation_lab.experiments.sensitivity import table_of_effects
+    from foundation_lab.experiments.sensitivity.api import table_of_effects
 
     texts = _pairs("Argument", ranges)
     given = runnable(scenario, model, overrides)
@@ -389,7 +389,7 @@ def execution(context: typer.Context, out: Path | None = None) -> dict[str, Any]
     given = context.params
     changes, seed, scheduler = list(given["overrides"] or ()), given["seed"], given["scheduler"]
     if seed is not None:
-        from foundation_lab.simulation.overrides import warn_of_ignored_overrides
+        from foundation_lab.simulation.checks.overrides import warn_of_ignored_overrides
 
         with warnings_said():
             warn_of_ignored_overrides(changes, seed=seed)
@@ -414,11 +414,11 @@ def reported(*, prints_cautions: bool = False) -> Iterator[list[Problem]]:
     Yields:
         A list that receives the warnings which are errors for a command.
     """
-    from foundation_lab.experiments.experiment import TableNotWritten
-    from foundation_lab.experiments.gating.gate import IncompleteGate
-    from foundation_lab.experiments.running.kept_runs import keeping_no_runs
-    from foundation_lab.experiments.sensitivity import RunsFailed
-    from foundation_lab.simulation.ending.plausibility import LostWait
+    from foundation_lab.experiments.gate.api import IncompleteGate
+    from foundation_lab.experiments.harness.executors.kept_runs import keeping_no_runs
+    from foundation_lab.experiments.sensitivity.api import RunsFailed
+    from foundation_lab.experiments.sweep.experiment import TableNotWritten
+    from foundation_lab.simulation.checks.plausibility import LostWait
 
     codes: dict[type[Warning], int] = {RunsFailed: FAILED, TableNotWritten: UNUSABLE}
     problems: list[Problem] = []
@@ -446,7 +446,7 @@ def trust_as_json(results: Results) -> dict[str, object]:
 
 def write_comparison(results: Results, output: Output, tabulated: Sequence[str] = ()) -> str:
     """Write the page of `Results.view`, marked as the table of `tabulated`; return its path."""
-    from foundation_lab.experiments.comparison.view import SweepView
+    from foundation_lab.experiments.sweep.display.view import SweepView
 
     with warnings_said():
         SweepView(results, (), tabulated)._write(output)
@@ -521,7 +521,7 @@ def _values(text: str) -> list[Any]:
     """
     from decimal import Decimal
 
-    from foundation_lab.scenario.documents.document import read_yaml
+    from foundation_lab.scenario.yaml.document import read_yaml
 
     match = _RANGE.fullmatch(text)
     if match is None:

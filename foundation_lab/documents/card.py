@@ -21,7 +21,7 @@ class Card:
         details: Clauses that continue the headline.
         findings: Clauses shown before the table, for facts that have no column.
         advisories: Advice that is displayed, also in reports, but is not among a result's
-            `cautions`; see `recording.advisories`.
+            `cautions`; see `recording.missing_data.advisories`.
         context: What was run.
         figures: The numbers behind the headline, of which the first four are shown.
     """

@@ -24,7 +24,7 @@ from foundation_lab.documents import html
 from foundation_lab.documents.blocks import Paragraph
 from foundation_lab.documents.table import MOST_ROWS, Column, Table
 from foundation_lab.prose import Note
-from foundation_lab.recording.dataframes import is_pandas, with_all_facts_of
+from foundation_lab.recording.frames.dataframes import is_pandas, with_all_facts_of
 from foundation_lab.units.formatting import joined
 from foundation_lab.units.values import COUNT, NUMBER, PER_SECOND, SECONDS, SHARE, TIME, Formatter
 

@@ -16,7 +16,7 @@ from foundation_lab.faults.fault import Fault, Injection
 from foundation_lab.faults.request_faults import Partition
 from foundation_lab.faults.schedules import Once, When, first_chance
 from foundation_lab.faults.service_faults import CapacityLoss
-from foundation_lab.simulation.ending.foreign import warn_if_foreign
+from foundation_lab.simulation.checks.foreign import warn_if_foreign
 from foundation_lab.units.instants import reached
 from foundation_lab.units.quantities import Seconds, checks_itself, converts_arguments
 

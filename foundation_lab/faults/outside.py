@@ -20,7 +20,7 @@ from foundation_lab.faults.as_code import as_code, from_code
 from foundation_lab.faults.fault import Fault
 from foundation_lab.faults.injection import schedule_faults
 from foundation_lab.faults.targets import targets_named
-from foundation_lab.recording.schema import StoredFaults
+from foundation_lab.recording.manifest.schema import StoredFaults
 from foundation_lab.simulation.creation import preparing_simulations
 from foundation_lab.units.formatting import printable
 

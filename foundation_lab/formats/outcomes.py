@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING, Any, Final
 
-from foundation_lab.recording.schema import NO_STATUSES
+from foundation_lab.recording.manifest.schema import NO_STATUSES
 from foundation_lab.tables.roles.statuses import (
     GRPC,
     GRPC_SERVER_ERRORS,

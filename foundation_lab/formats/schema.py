@@ -18,7 +18,7 @@ from typing import Final
 
 import polars as pl
 
-from foundation_lab.recording import schema
+from foundation_lab.recording.manifest import schema
 from foundation_lab.recording.metrics.imported import SAMPLE_COLUMNS
 
 CALL: Final = "call.finished"

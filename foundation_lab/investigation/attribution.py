@@ -28,9 +28,9 @@ from foundation_lab.investigation.z_scores import (
     score_of_means,
     score_of_shares,
 )
+from foundation_lab.recording.missing_data.unknown_outcomes import HAS_FAILED
 from foundation_lab.recording.traces.agents import MODEL
 from foundation_lab.recording.traces.call_table import IS_SPAN
-from foundation_lab.recording.unknown_outcomes import HAS_FAILED
 from foundation_lab.units.formatting import duration_text, share_text
 
 if TYPE_CHECKING:

@@ -22,9 +22,9 @@ from foundation_lab.investigation.result import (
 )
 from foundation_lab.investigation.timeline import INCIDENTS
 from foundation_lab.investigation.verdict import with_sole_cause
-from foundation_lab.recording.calls import imported_calls
+from foundation_lab.recording.calls.table import imported_calls
 from foundation_lab.recording.events import Events
-from foundation_lab.recording.unknown_outcomes import HAS_FAILED
+from foundation_lab.recording.missing_data.unknown_outcomes import HAS_FAILED
 from foundation_lab.recording.work.kinds import MESSAGES, work_named
 from foundation_lab.units.formatting import duration_text
 

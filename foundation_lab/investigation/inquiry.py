@@ -33,11 +33,11 @@ from foundation_lab.investigation.sources.requests import Slices, find_rise_of_t
 from foundation_lab.investigation.traces import annotate_calls
 from foundation_lab.investigation.verdict import Verdict, reach_verdict
 from foundation_lab.recording.events import Events
-from foundation_lab.recording.schema import SAMPLE
+from foundation_lab.recording.manifest.schema import SAMPLE
+from foundation_lab.recording.missing_data.unknown_outcomes import HAS_FAILED
 from foundation_lab.recording.traces.attributes import with_routes
 from foundation_lab.recording.traces.call_table import placed_calls, working_calls
 from foundation_lab.recording.traces.missing_spans import list_fragments
-from foundation_lab.recording.unknown_outcomes import HAS_FAILED
 
 _TIMES_AS_LONG: Final = 3
 """An incident is compared with so many times its length on each side."""

@@ -20,8 +20,8 @@ import polars as pl
 from foundation_lab.investigation.shapes import ENDPOINT, FEWEST_VISITS
 from foundation_lab.investigation.traces import IS_ENTRY
 from foundation_lab.investigation.z_scores import least_score, score_of_means
+from foundation_lab.recording.missing_data.unknown_outcomes import HAS_FAILED
 from foundation_lab.recording.traces.call_table import IS_SPAN
-from foundation_lab.recording.unknown_outcomes import HAS_FAILED
 from foundation_lab.units.formatting import duration_text, share_text
 
 NOTICEABLE: Final = 0.3

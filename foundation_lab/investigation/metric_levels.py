@@ -13,9 +13,9 @@ import polars as pl
 
 from foundation_lab.analytics.analyses.api import trends
 from foundation_lab.analytics.analyses.trends.templates import Shape
-from foundation_lab.analytics.named_series.table import series_of
-from foundation_lab.analytics.outcomes import is_large_change
-from foundation_lab.recording.schema import SAMPLE
+from foundation_lab.analytics.series.table import series_of
+from foundation_lab.analytics.stats.decision import is_large_change
+from foundation_lab.recording.manifest.schema import SAMPLE
 from foundation_lab.units.formatting import nice_width, number_text
 from foundation_lab.units.values import PER_SECOND
 

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 import polars as pl
 
-from foundation_lab.recording.schema import SAMPLE
+from foundation_lab.recording.manifest.schema import SAMPLE
 from foundation_lab.units.formatting import count_text, duration_text, share_text
 
 if TYPE_CHECKING:

@@ -20,11 +20,11 @@ from foundation_lab.investigation.search.spikes import rank_incidents
 from foundation_lab.investigation.search.windows import Table
 from foundation_lab.investigation.sources.logs import LOG, Logs
 from foundation_lab.investigation.sources.metrics import Metrics
-from foundation_lab.recording.calls import imported_calls
-from foundation_lab.recording.clock_outliers import clock_outliers_of
+from foundation_lab.recording.calls.clock_outliers import clock_outliers_of
+from foundation_lab.recording.calls.table import imported_calls
 from foundation_lab.recording.events import Events
 from foundation_lab.recording.excerpt import between, is_in_sample
-from foundation_lab.recording.schema import SAMPLE
+from foundation_lab.recording.manifest.schema import SAMPLE
 from foundation_lab.recording.traces.routes import without_ids
 
 LARGE = 1_500_000

@@ -6,9 +6,9 @@ from typing import Final
 
 import polars as pl
 
+from foundation_lab.recording.missing_data.unknown_outcomes import HAS_FAILED
 from foundation_lab.recording.traces.call_table import IS_SPAN
 from foundation_lab.recording.traces.trees import NO_ROW, Trees, find_parents, or_null
-from foundation_lab.recording.unknown_outcomes import HAS_FAILED
 
 IS_WAIT: Final = pl.col("is_wait")
 """Whether a result of `annotate_calls` is a wait, such as for a connection of a pool."""

@@ -10,8 +10,8 @@ from foundation_lab._interface.suggestions import explains_keywords
 if TYPE_CHECKING:
     import polars as pl
 
-    from foundation_lab.experiments.models.source import Runnable
-    from foundation_lab.experiments.settings import Overrides
+    from foundation_lab.experiments.harness.models.source import Runnable
+    from foundation_lab.experiments.harness.settings import Overrides
     from foundation_lab.faults.outside import Faults
     from foundation_lab.simulation.engine import Simulation
 
@@ -56,7 +56,7 @@ def build(
         >>> sim.recording.counts["foundation.request.finished"]
         54
     """
-    from foundation_lab.experiments.models.source import source_of, with_faults
+    from foundation_lab.experiments.harness.models.source import source_of, with_faults
 
     return with_faults(source_of(scenario, overrides, seed=seed), inject, faults).simulation(
         variant

@@ -9,13 +9,13 @@ from typing import Any
 
 from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.errors import InvalidRecording
-from foundation_lab.experiments.forecasts.validation import FIGURES, Checked, Period
-from foundation_lab.experiments.models.files import reference_in
-from foundation_lab.experiments.models.scenario import ScenarioSource
-from foundation_lab.experiments.results import Results
-from foundation_lab.experiments.running.kept_runs import keeping_no_runs
-from foundation_lab.experiments.settings import Overrides
-from foundation_lab.experiments.sweep import sweep
+from foundation_lab.experiments.harness.executors.kept_runs import keeping_no_runs
+from foundation_lab.experiments.harness.forecasts.validation import FIGURES, Checked, Period
+from foundation_lab.experiments.harness.models.files import reference_in
+from foundation_lab.experiments.harness.models.scenario import ScenarioSource
+from foundation_lab.experiments.harness.settings import Overrides
+from foundation_lab.experiments.sweep.api import sweep
+from foundation_lab.experiments.sweep.results import Results
 from foundation_lab.learning.model import Model
 from foundation_lab.learning.system import USERS
 from foundation_lab.recording.recording import Recording

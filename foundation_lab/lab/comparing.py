@@ -7,12 +7,12 @@ from typing import Any
 
 from foundation_lab._interface.garbage import RareCollections
 from foundation_lab._interface.suggestions import explains_keywords
-from foundation_lab.analytics.changes.comparison import as_side, changes_among
-from foundation_lab.analytics.changes.criteria import MEASURES, Criteria
-from foundation_lab.analytics.changes.populations import NAMES
-from foundation_lab.analytics.changes.result import Changes
-from foundation_lab.analytics.runs import Sweep
-from foundation_lab.recording.inputs import opened_result
+from foundation_lab.analytics.comparisons.comparison import as_side, changes_among
+from foundation_lab.analytics.comparisons.criteria import MEASURES, Criteria
+from foundation_lab.analytics.comparisons.populations import NAMES
+from foundation_lab.analytics.comparisons.result import Changes
+from foundation_lab.analytics.inputs.runs import Sweep
+from foundation_lab.recording.inputs.opening import opened_result
 from foundation_lab.recording.time_arguments import require_comparable
 
 
@@ -137,7 +137,7 @@ def compare(
     runs = {name: as_side(side) for name, side in runs.items()}
     sweeps = [side for side in runs.values() if isinstance(side, Sweep)]
     if len(sweeps) == len(runs) <= len(NAMES):
-        from foundation_lab.experiments.comparison.changes import changes_in_sweeps  # noqa: PLC0415  (slow)
+        from foundation_lab.experiments.sweep.display.changes import changes_in_sweeps  # noqa: PLC0415  (slow)
 
         first, second, *_ = *runs.values(), None
         require_comparable(first, second)

@@ -23,8 +23,8 @@ from foundation_lab.lab.recordings import loaded
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.replay import Player
 from foundation_lab.recording.time_arguments import seconds_for
-from foundation_lab.scenario.alerts import notifications
-from foundation_lab.scenario.alerts.alert_rules import recorded_rules, sample_interval
+from foundation_lab.scenario.sections.alerts import notifications
+from foundation_lab.scenario.sections.alerts.alert_rules import recorded_rules, sample_interval
 from foundation_lab.units.formatting import count_text
 
 if TYPE_CHECKING:

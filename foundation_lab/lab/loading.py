@@ -10,10 +10,10 @@ from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.errors import warn
 from foundation_lab.output.ownership import is_experiment
 from foundation_lab.output.reservation import expanded
-from foundation_lab.recording.inputs import load_first
+from foundation_lab.recording.inputs.opening import load_first
 
 if TYPE_CHECKING:
-    from foundation_lab.experiments.models.source import ModelFunction
+    from foundation_lab.experiments.harness.models.source import ModelFunction
 
 
 @explains_keywords
@@ -45,13 +45,13 @@ def load(folder: str | Path, model: ModelFunction | None = None) -> Any:
         ({'tills': 2}, {'tills': 3})
     """
     if is_experiment(expanded(folder)):
-        from foundation_lab.experiments.results import Results
+        from foundation_lab.experiments.sweep.results import Results
 
         return Results.load(folder, model)
     recording = load_first(folder)
     if model is None:
         return recording
-    from foundation_lab.experiments.models.source import model_to_repeat, with_function
+    from foundation_lab.experiments.harness.models.source import model_to_repeat, with_function
 
     recording = with_function(recording, model)
     if edits := model_to_repeat(recording).edits():

@@ -8,12 +8,12 @@ from typing import TYPE_CHECKING, Final
 
 from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.errors import warn_without_failing
-from foundation_lab.experiments.running.seeding import seeded
+from foundation_lab.experiments.harness.executors.seeding import seeded
 from foundation_lab.lab.application.runs import Runs
 from foundation_lab.output.reservation import expanded
-from foundation_lab.simulation.ending.finished_runs import free_finished_runs
-from foundation_lab.simulation.simpy_models.script import run_script
-from foundation_lab.simulation.streams import model_seed
+from foundation_lab.simulation.checks.finished_runs import free_finished_runs
+from foundation_lab.simulation.randomness.streams import model_seed
+from foundation_lab.simulation.simpy_recording.script import run_script
 from foundation_lab.units.model_time import (
     HOW_TO_DECLARE_A_UNIT,
     TimeUnit,
@@ -178,7 +178,7 @@ def script_recording(
     time_unit: TimeUnit | None,
 ) -> Recording:
     """Run a script with seeded generators, and return its recording; see `lab.run`."""
-    from foundation_lab.recording.time_units import require_time_unit  # noqa: PLC0415  (polars is heavy)
+    from foundation_lab.recording.frames.time_units import require_time_unit  # noqa: PLC0415  (polars is heavy)
 
     if isinstance(arguments, str):
         raise TypeError(

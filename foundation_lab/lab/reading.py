@@ -9,8 +9,8 @@ from typing import Any
 
 from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.alerting import Recipients
-from foundation_lab.scenario.alerts.alert_rules import rules_in
-from foundation_lab.scenario.alerts.alertmanager import recipients_in
+from foundation_lab.scenario.sections.alerts.alert_rules import rules_in
+from foundation_lab.scenario.sections.alerts.alertmanager import recipients_in
 
 
 @explains_keywords

@@ -1,6 +1,6 @@
 """The recording that a verb is given."""
 
-from foundation_lab.recording.inputs import opened
+from foundation_lab.recording.inputs.opening import opened
 from foundation_lab.recording.recording import Recording
 
 

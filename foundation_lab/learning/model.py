@@ -49,15 +49,15 @@ from foundation_lab.learning.system import USERS, System
 from foundation_lab.output.ownership import Kind, is_saved
 from foundation_lab.output.reservation import expanded, reserved
 from foundation_lab.prose import Verbatim
-from foundation_lab.recording.calls import imported_calls
-from foundation_lab.recording.inputs import opened
+from foundation_lab.recording.calls.table import imported_calls
+from foundation_lab.recording.inputs.opening import opened
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.traces.requests import MAX_SPANS, requests_in, table_of, valid_name
-from foundation_lab.scenario.documents.document import read_yaml
-from foundation_lab.scenario.documents.yaml_text import MAX_DEPTH
 from foundation_lab.scenario.load import load_scenario
 from foundation_lab.scenario.recorded import COLUMNS
-from foundation_lab.scenario.schema.coarse_times import resolution_text
+from foundation_lab.scenario.sections.base.coarse_times import resolution_text
+from foundation_lab.scenario.yaml.document import read_yaml
+from foundation_lab.scenario.yaml.yaml_text import MAX_DEPTH
 from foundation_lab.units.formatting import count_text, duration_text
 from foundation_lab.units.quantities import many
 

@@ -9,9 +9,9 @@ from weakref import WeakKeyDictionary
 import msgspec
 import polars as pl
 
-from foundation_lab.recording.declared_failures import renumbered
-from foundation_lab.recording.overview import sample_text
-from foundation_lab.recording.schema import SAMPLE, Facts
+from foundation_lab.recording.manifest.declared_failures import renumbered
+from foundation_lab.recording.manifest.schema import SAMPLE, Facts
+from foundation_lab.recording.reprs import sample_text
 from foundation_lab.recording.sessions.table import starts_of_sessions
 from foundation_lab.recording.storage.parts import stamped
 from foundation_lab.telemetry.pattern import StoredName

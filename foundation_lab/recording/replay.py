@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any
 import msgspec
 
 from foundation_lab.errors import InvalidRecording
-from foundation_lab.recording.schema import STAMPS
+from foundation_lab.recording.manifest.schema import STAMPS
 from foundation_lab.telemetry.bus import Telemetry
 from foundation_lab.telemetry.event import Event, fields_of
 from foundation_lab.telemetry.pattern import StoredName, class_of_table, resolve, stored_names

@@ -12,8 +12,8 @@ if TYPE_CHECKING:
     from pathlib import Path
 
     from foundation_lab.recording.aggregates.aggregates import Aggregates
+    from foundation_lab.recording.manifest.schema import Facts
     from foundation_lab.recording.recording import Recording
-    from foundation_lab.recording.schema import Facts
 
 Keep = Literal["events", "aggregates"]
 """``events`` keeps all events for a recording; ``aggregates`` counts and discards them."""

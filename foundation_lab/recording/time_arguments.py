@@ -12,7 +12,7 @@ from inspect import signature
 from operator import is_
 from typing import TYPE_CHECKING, Any, Final, cast
 
-from foundation_lab.recording.time_units import unit_of_clock
+from foundation_lab.recording.frames.time_units import unit_of_clock
 from foundation_lab.recording.work.rows import TIME_UNIT
 from foundation_lab.units.model_time import (
     TimeUnit,

@@ -26,16 +26,16 @@ import msgspec
 import polars as pl
 
 from foundation_lab._interface.suggestions import explains_keywords
-from foundation_lab.analytics.run_tables.catalogue import COMPONENT_TABLES, MAIN_TABLES, table_named
+from foundation_lab.analytics.summaries.catalogue import COMPONENT_TABLES, MAIN_TABLES, table_named
 from foundation_lab.documents import excel
 from foundation_lab.documents.table import Column, Table
 from foundation_lab.output.file_names import table_stems
 from foundation_lab.output.ownership import export_of, mark_unchanged
 from foundation_lab.output.reservation import reserved
 from foundation_lab.recording.exports.files import write_chrome, write_otlp
-from foundation_lab.recording.inputs import opened
-from foundation_lab.recording.overview import name_of
+from foundation_lab.recording.inputs.opening import opened
 from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.reprs import name_of
 from foundation_lab.recording.storage.batches import written
 from foundation_lab.reporting.summary import for_json, summarise
 from foundation_lab.telemetry.pattern import StoredName

@@ -9,39 +9,39 @@ from typing import Any
 
 from foundation_lab._interface.suggestions import refuse_unknown_keywords
 from foundation_lab.analytics.analyses.api import percentiles
-from foundation_lab.analytics.arguments import group_columns
-from foundation_lab.analytics.display import About, about_of
-from foundation_lab.analytics.explore.query import as_names
-from foundation_lab.analytics.frames import (
+from foundation_lab.analytics.inputs.arguments import group_columns
+from foundation_lab.analytics.inputs.frames import (
     Timed,
     as_polars,
 )
-from foundation_lab.analytics.named_series.event_series import find_field
-from foundation_lab.analytics.named_series.table import holds_series, time_series
-from foundation_lab.analytics.named_series.windows import round_window
-from foundation_lab.analytics.objectives.frame import table_behind
-from foundation_lab.analytics.plots import streams as stream_plots
-from foundation_lab.analytics.plots.frames import frame_chart
-from foundation_lab.analytics.plots.objectives import objective_chart
-from foundation_lab.analytics.run_names import names_in
-from foundation_lab.analytics.runs import require_runs, stacked
-from foundation_lab.analytics.streams.stream_names import is_attribute
-from foundation_lab.analytics.subjects import (
+from foundation_lab.analytics.inputs.rows import (
     TAKE_RUNS,
     received_by_services,
     refuse_several,
     unmixed,
 )
-from foundation_lab.analytics.traces.sequence_rows import chart_of_request
-from foundation_lab.analytics.traces.waterfall import waterfall
+from foundation_lab.analytics.inputs.runs import require_runs, stacked
+from foundation_lab.analytics.objectives.frame import table_behind
+from foundation_lab.analytics.plots import streams as stream_plots
+from foundation_lab.analytics.plots.frames import frame_chart
+from foundation_lab.analytics.plots.objectives import objective_chart
+from foundation_lab.analytics.results.captions import About, about_of
+from foundation_lab.analytics.run_names import names_in
+from foundation_lab.analytics.series.event_series import find_field
+from foundation_lab.analytics.series.table import holds_series, time_series
+from foundation_lab.analytics.series.windows import round_window
+from foundation_lab.analytics.streams.stream_names import is_attribute
+from foundation_lab.analytics.toolkit.query import as_names
+from foundation_lab.analytics.waterfalls.sequence_rows import chart_of_request
+from foundation_lab.analytics.waterfalls.waterfall import waterfall
 from foundation_lab.charts.drawing.chart import Chart
 from foundation_lab.documents.result import Result
 from foundation_lab.errors import warn
-from foundation_lab.recording import dataframes
-from foundation_lab.recording.ids import full_id
+from foundation_lab.recording.frames import dataframes
 from foundation_lab.recording.in_code import code_for
-from foundation_lab.recording.overview import text_of_sample_rate
+from foundation_lab.recording.inputs.ids import full_id
 from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.reprs import text_of_sample_rate
 from foundation_lab.recording.work.kinds import REQUESTS, main_work
 from foundation_lab.reporting.over_time.requests import comparison
 from foundation_lab.telemetry import events

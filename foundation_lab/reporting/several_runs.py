@@ -7,16 +7,16 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 from foundation_lab.analytics.analyses.api import percentiles
-from foundation_lab.analytics.changes import display
-from foundation_lab.analytics.changes.comparison import as_side, changes_among, changes_between
-from foundation_lab.analytics.changes.criteria import Criteria
-from foundation_lab.analytics.changes.redaction import for_pages
-from foundation_lab.analytics.explore.wording.scope import system_of
-from foundation_lab.analytics.judging.run_verdicts import checks_of, verdict_table
+from foundation_lab.analytics.comparisons import display
+from foundation_lab.analytics.comparisons.comparison import as_side, changes_among, changes_between
+from foundation_lab.analytics.comparisons.criteria import Criteria
+from foundation_lab.analytics.comparisons.redaction import for_pages
+from foundation_lab.analytics.inputs.runs import RUN, key_column, require_runs
 from foundation_lab.analytics.objectives.display import card_of as objectives_card
 from foundation_lab.analytics.objectives.table import ObjectiveTable, Setting
 from foundation_lab.analytics.overview.api import overview_of_runs
-from foundation_lab.analytics.runs import RUN, key_column, require_runs
+from foundation_lab.analytics.toolkit.wording.scope import system_of
+from foundation_lab.analytics.verdicts.run_verdicts import checks_of, verdict_table
 from foundation_lab.documents.blocks import Figure, Section
 from foundation_lab.documents.card import Card
 from foundation_lab.documents.cells import Strong, Worded
@@ -24,9 +24,9 @@ from foundation_lab.documents.files import Document
 from foundation_lab.documents.sections.objects import MOST_ROWS
 from foundation_lab.documents.table import Column, Table
 from foundation_lab.prose import code, prefixed
-from foundation_lab.recording.missing_data import gaps_in
+from foundation_lab.recording.frames.time_units import formatter_of
+from foundation_lab.recording.missing_data.cautions import gaps_in
 from foundation_lab.recording.recording import Recording
-from foundation_lab.recording.time_units import formatter_of
 from foundation_lab.reporting.plotting import plot
 from foundation_lab.reporting.run_report.source import cautions_on_recording
 from foundation_lab.reporting.views.offered import waterfalls_in
@@ -36,9 +36,9 @@ from foundation_lab.units.values import TEXT, TIME
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from foundation_lab.analytics.changes.result import Changes
-    from foundation_lab.analytics.explore.result import Analysis
+    from foundation_lab.analytics.comparisons.result import Changes
     from foundation_lab.analytics.overview.result import Overview
+    from foundation_lab.analytics.toolkit.result import Analysis
     from foundation_lab.charts.drawing.chart import Chart
     from foundation_lab.documents.blocks import Block
 

@@ -20,10 +20,10 @@ from foundation_lab.scenario.sections.faults import (
     OnServices,
     PartitionSpec,
 )
-from foundation_lab.scenario.services.recorded_times import REPLAYING, ServiceTimes
-from foundation_lab.scenario.services.server import with_endpoints
-from foundation_lab.scenario.services.service import Parts, call_through
-from foundation_lab.scenario.what_if.changes import is_what_if, with_what_ifs
+from foundation_lab.scenario.sections.services.recorded_times import REPLAYING, ServiceTimes
+from foundation_lab.scenario.sections.services.server import with_endpoints
+from foundation_lab.scenario.sections.services.service import Parts, call_through
+from foundation_lab.scenario.sections.what_if.changes import is_what_if, with_what_ifs
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.simulation.node_clock import NodeClock
 
@@ -33,7 +33,7 @@ if TYPE_CHECKING:
     from foundation_lab.agents import AgentRegistry
     from foundation_lab.recording.retention import Keep
     from foundation_lab.scenario.model import Scenario
-    from foundation_lab.scenario.schema.workload_section import Properties
+    from foundation_lab.scenario.sections.base.workload_section import Properties
     from foundation_lab.scenario.sections.faults import FaultSection
 
 

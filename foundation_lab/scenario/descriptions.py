@@ -7,8 +7,8 @@ from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from foundation_lab.errors import InvalidFile
-from foundation_lab.scenario.documents.document import read_yaml
 from foundation_lab.scenario.shipped import listed_files
+from foundation_lab.scenario.yaml.document import read_yaml
 
 if TYPE_CHECKING:
     from pathlib import Path

@@ -16,37 +16,37 @@ from foundation_lab.output.reservation import expanded
 from foundation_lab.recording.objectives.declaring import Objective, valid_limit
 from foundation_lab.recording.storage.forks import require_threads
 from foundation_lab.scenario.checks.warnings import scenario_warnings
-from foundation_lab.scenario.documents.diagnostics import Place, Problem, dotted, shortened
-from foundation_lab.scenario.documents.document import Document, read_yaml, validated
-from foundation_lab.scenario.documents.in_memory import (
-    DICT,
-    TEXT,
-    document_of_dict,
-    document_of_text,
-)
 from foundation_lab.scenario.inline import is_inline
 from foundation_lab.scenario.model import Scenario
 from foundation_lab.scenario.override_values import Overrides, override_texts
 from foundation_lab.scenario.partial_checks import further_problems
 from foundation_lab.scenario.replicas import with_replica_sets
-from foundation_lab.scenario.schema.table_section import (
+from foundation_lab.scenario.sections.base.table_section import (
     Content,
     InvalidTable,
     tables_in,
     with_parts,
 )
+from foundation_lab.scenario.sections.what_if.changes import with_what_ifs
 from foundation_lab.scenario.shipped import scenario_file, shipped
 from foundation_lab.scenario.times_of_day import with_times_as_seconds
-from foundation_lab.scenario.what_if.changes import with_what_ifs
-from foundation_lab.simulation.overrides import warn_of_ignored_overrides
+from foundation_lab.scenario.yaml.diagnostics import Place, Problem, dotted, shortened
+from foundation_lab.scenario.yaml.document import Document, read_yaml, validated
+from foundation_lab.scenario.yaml.in_memory import (
+    DICT,
+    TEXT,
+    document_of_dict,
+    document_of_text,
+)
+from foundation_lab.simulation.checks.overrides import warn_of_ignored_overrides
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
 
     from foundation_lab.recording.retention import Keep
-    from foundation_lab.scenario.documents.diagnostics import DataPath
-    from foundation_lab.scenario.schema.section import Section
-    from foundation_lab.scenario.schema.table_section import Note
+    from foundation_lab.scenario.sections.base.section import Section
+    from foundation_lab.scenario.sections.base.table_section import Note
+    from foundation_lab.scenario.yaml.diagnostics import DataPath
 
 __all__ = ["complete_scenario", "load_scenario", "scenario_of", "scenario_warnings", "with_variant"]
 
@@ -110,7 +110,7 @@ def complete_scenario(
         document = with_variant(document, variant)
     scenario = scenario_of(document, changes)
     if note is not None and scenario.alerts:
-        from foundation_lab.scenario.alerts import alert_rules  # noqa: PLC0415  (slow to import)
+        from foundation_lab.scenario.sections.alerts import alert_rules  # noqa: PLC0415  (slow to import)
 
         changed = reduce(Document.overridden, changes, document)
         alert_rules.note_inline_groups(scenario.alerts, changed, "alerts", note)

@@ -15,10 +15,10 @@ from pydantic import ValidationError
 from foundation_lab.faults.targets import directions
 from foundation_lab.recording.objectives.names import is_of_resources
 from foundation_lab.scenario.checks.references import Problem
-from foundation_lab.scenario.documents.data_paths import entries_of, texts_at, value_at
-from foundation_lab.scenario.documents.diagnostics import Data, DataPath, unknown
 from foundation_lab.scenario.model import Scenario
-from foundation_lab.scenario.services import KINDS
+from foundation_lab.scenario.sections.services import KINDS
+from foundation_lab.scenario.yaml.data_paths import entries_of, texts_at, value_at
+from foundation_lab.scenario.yaml.diagnostics import Data, DataPath, unknown
 from foundation_lab.telemetry.context import DEFAULT_NODE
 
 REFERENCES = {

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Annotated, Final
 import msgspec
 
 from foundation_lab.errors import InvalidFile
-from foundation_lab.scenario.documents.diagnostics import unknown
+from foundation_lab.scenario.yaml.diagnostics import unknown
 
 if TYPE_CHECKING:
     import polars as pl

@@ -8,10 +8,10 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, get_args
 
-from foundation_lab.scenario.services.load_balancer import ReplicaSetSpec
+from foundation_lab.scenario.sections.services.load_balancer import ReplicaSetSpec
 
 if TYPE_CHECKING:
-    from foundation_lab.scenario.documents.document import Document
+    from foundation_lab.scenario.yaml.document import Document
 
 _OF_THE_SET: Final = ("replicas", "algorithm")
 """The keys of the short form. Either makes a set, so that one can be set and the other varied."""

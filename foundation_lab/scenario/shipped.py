@@ -10,7 +10,7 @@ from typing import Literal
 
 from foundation_lab.errors import InvalidFile, nearest
 from foundation_lab.output.reservation import expanded
-from foundation_lab.scenario.documents.diagnostics import Place, Problem
+from foundation_lab.scenario.yaml.diagnostics import Place, Problem
 
 _PACKAGE = Path(__file__).parents[1]
 _SUFFIXES = (".yaml", ".yml")
@@ -88,7 +88,7 @@ def listed_files() -> dict[str, Path]:
 
 def is_scenario_file(given: str | Path) -> bool:
     """Return whether a path or a name refers to YAML, or a mapping with a scenario's keys."""
-    from foundation_lab.scenario.documents.document import read_yaml  # noqa: PLC0415  (slow)
+    from foundation_lab.scenario.yaml.document import read_yaml  # noqa: PLC0415  (slow)
 
     with suppress(InvalidFile):
         file = scenario_file(given)
@@ -101,14 +101,14 @@ def is_scenario_file(given: str | Path) -> bool:
 
 def is_log(given: str | Path) -> bool:
     """Return whether a path that could also name a model refers to files for `lab.read`."""
-    from foundation_lab.recording.inputs import holds_logs  # noqa: PLC0415  (slow to load)
+    from foundation_lab.recording.inputs.opening import holds_logs  # noqa: PLC0415  (slow to load)
 
     return holds_logs(expanded(given)) and not is_scenario_file(given)
 
 
 def mentions_sections(file: Path) -> bool:
     """Return whether a file has a key of a scenario anywhere, even if its syntax is broken."""
-    from foundation_lab.scenario.documents.document import MAX_BYTES  # noqa: PLC0415  (slow)
+    from foundation_lab.scenario.yaml.document import MAX_BYTES  # noqa: PLC0415  (slow)
 
     if not file.is_file() or file.suffix.lower() in _OF_LOGS:
         return False

@@ -7,12 +7,12 @@ from copy import deepcopy
 from datetime import datetime, time, timedelta
 from typing import TYPE_CHECKING, Any
 
-from foundation_lab.scenario.documents.data_paths import texts_at, value_at
-from foundation_lab.scenario.schema.section import TIME_OF_DAY
+from foundation_lab.scenario.sections.base.section import TIME_OF_DAY
+from foundation_lab.scenario.yaml.data_paths import texts_at, value_at
 from foundation_lab.units.clock import clock_time
 
 if TYPE_CHECKING:
-    from foundation_lab.scenario.documents.diagnostics import Data, DataPath
+    from foundation_lab.scenario.yaml.diagnostics import Data, DataPath
 
 INSTANTS: list[DataPath] = [
     *(("faults", "*", key) for key in ("start", "at")),

@@ -19,15 +19,6 @@ from foundation_lab.services.circuit_breaker.opening import (
     retry_after_or as retry_after_or,
 )
 from foundation_lab.services.circuit_breaker.state_machine import State as State
-from foundation_lab.services.concurrency.adaptive_limiter import AdaptiveLimiter as AdaptiveLimiter
-from foundation_lab.services.concurrency.bulkhead import Bulkhead as Bulkhead
-from foundation_lab.services.concurrency.limits import (
-    AIMDLimit as AIMDLimit,
-    Gradient2Limit as Gradient2Limit,
-    VegasLimit as VegasLimit,
-)
-from foundation_lab.services.concurrency.load_shedder import LoadShedder as LoadShedder
-from foundation_lab.services.concurrency.windowed_limit import WindowedLimit as WindowedLimit
 from foundation_lab.services.connection_pool.connection import Connection as Connection
 from foundation_lab.services.connection_pool.connection_manager import (
     ConnectionManager as ConnectionManager,
@@ -37,6 +28,15 @@ from foundation_lab.services.fallback import Fallback as Fallback
 from foundation_lab.services.health_check import HealthCheck as HealthCheck
 from foundation_lab.services.health_monitor import HealthMonitor as HealthMonitor
 from foundation_lab.services.hedge import Hedge as Hedge
+from foundation_lab.services.limiters.adaptive_limiter import AdaptiveLimiter as AdaptiveLimiter
+from foundation_lab.services.limiters.bulkhead import Bulkhead as Bulkhead
+from foundation_lab.services.limiters.limits import (
+    AIMDLimit as AIMDLimit,
+    Gradient2Limit as Gradient2Limit,
+    VegasLimit as VegasLimit,
+)
+from foundation_lab.services.limiters.load_shedder import LoadShedder as LoadShedder
+from foundation_lab.services.limiters.windowed_limit import WindowedLimit as WindowedLimit
 from foundation_lab.services.load_balancer.algorithm import Algorithm as Algorithm
 from foundation_lab.services.load_balancer.hashing import (
     ConsistentHash as ConsistentHash,
@@ -109,4 +109,4 @@ from foundation_lab.services.service import Health as Health, Service as Service
 from foundation_lab.services.supervisor.children import Child as Child
 from foundation_lab.services.supervisor.supervisor import Supervisor as Supervisor
 from foundation_lab.services.timeout import Timeout as Timeout
-from foundation_lab.simulation.invocation import invoke as invoke, outcome_of as outcome_of
+from foundation_lab.simulation.calls.invocation import invoke as invoke, outcome_of as outcome_of

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from foundation_lab.simulation.invocation import error_name, ignore_failure, invoke
+from foundation_lab.simulation.calls.invocation import error_name, ignore_failure, invoke
 from foundation_lab.simulation.open_work import CALLS, OpenItem, stating
 from foundation_lab.telemetry import events
 

@@ -11,7 +11,7 @@ import simpy
 
 from foundation_lab.errors import DeadlinePassed, ServiceDown
 from foundation_lab.services.service import Service
-from foundation_lab.simulation.invocation import error_name, invoke
+from foundation_lab.simulation.calls.invocation import error_name, invoke
 from foundation_lab.simulation.kernel.process import Process
 from foundation_lab.simulation.kernel.service_calls import relay
 from foundation_lab.simulation.kernel.waiting import Wait

@@ -27,8 +27,8 @@ from foundation_lab.services.custom.own_events import is_in_own_queue, may_wait_
 from foundation_lab.services.custom.workers import Turn
 from foundation_lab.services.service import Service
 from foundation_lab.simulation.arguments import length
+from foundation_lab.simulation.calls.invocation import invoke
 from foundation_lab.simulation.engine import Simulation
-from foundation_lab.simulation.invocation import invoke
 from foundation_lab.simulation.kernel.process import Process
 from foundation_lab.telemetry import events
 from foundation_lab.telemetry.resource_facts import ResourceFacts

@@ -10,7 +10,7 @@ from foundation_lab.errors import DeadlinePassed
 from foundation_lab.services.policy import Classifier, classifier
 from foundation_lab.services.service import CountingService
 from foundation_lab.simulation.arguments import a_function
-from foundation_lab.simulation.invocation import error_name, invoke
+from foundation_lab.simulation.calls.invocation import error_name, invoke
 from foundation_lab.telemetry import events
 
 if TYPE_CHECKING:

@@ -9,8 +9,8 @@ from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.errors import TimedOut, UnknownName
 from foundation_lab.services.health_check import GOOD, HealthCheck, Standing, as_health, overall
 from foundation_lab.services.service import Health, Service
-from foundation_lab.simulation.ending.foreign import warn_if_foreign
-from foundation_lab.simulation.invocation import error_name, invoke
+from foundation_lab.simulation.calls.invocation import error_name, invoke
+from foundation_lab.simulation.checks.foreign import warn_if_foreign
 from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.telemetry import events
 

@@ -9,7 +9,7 @@ from foundation_lab.errors import Throttled
 from foundation_lab.services.policy import Classifier, classifier
 from foundation_lab.services.retry.budget import RetryBudget, as_budget, label_of, pay
 from foundation_lab.services.service import CountingService
-from foundation_lab.simulation.invocation import delegated_call, error_name, ignore_failure
+from foundation_lab.simulation.calls.invocation import delegated_call, error_name, ignore_failure
 from foundation_lab.simulation.kernel.process import ABANDONED
 from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.simulation.kernel.waiting import trigger
@@ -20,7 +20,7 @@ from foundation_lab.units.quantities import Seconds, Whole, converts_arguments
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator
 
-    from foundation_lab.simulation.delegated_call import DelegatedCall
+    from foundation_lab.simulation.calls.delegated_call import DelegatedCall
     from foundation_lab.simulation.engine import Simulation
     from foundation_lab.simulation.kernel.process import Process
     from foundation_lab.simulation.kernel.waiting import Wait

@@ -13,7 +13,7 @@ from foundation_lab.simulation.component import Owner, new_owner_of
 from foundation_lab.simulation.kernel.events import Event
 from foundation_lab.simulation.kernel.process import Process
 from foundation_lab.simulation.kernel.withdrawal import withdraw
-from foundation_lab.simulation.queues.slots import Slots
+from foundation_lab.simulation.resources.slots import Slots
 
 
 class Lender(Protocol):

@@ -17,7 +17,7 @@ from foundation_lab.faults import (
     broken,
 )
 from foundation_lab.services.service import CountingService
-from foundation_lab.simulation.invocation import invoke
+from foundation_lab.simulation.calls.invocation import invoke
 from foundation_lab.simulation.kernel.service_calls import entrance
 from foundation_lab.simulation.open_work import stating_call
 from foundation_lab.telemetry import events

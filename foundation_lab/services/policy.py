@@ -8,7 +8,7 @@ from typing import Any, Protocol
 
 import simpy
 
-from foundation_lab.simulation.invocation import invoke
+from foundation_lab.simulation.calls.invocation import invoke
 
 
 class Caller(Protocol):

@@ -9,10 +9,10 @@ from foundation_lab.errors import ResourceExhausted, ServiceDown, TimedOut, Unkn
 from foundation_lab.services.lease import Lease
 from foundation_lab.services.service import Health, Service
 from foundation_lab.simulation.arguments import length, with_method
+from foundation_lab.simulation.calls.invocation import invoke
 from foundation_lab.simulation.component import Held
-from foundation_lab.simulation.invocation import invoke
-from foundation_lab.simulation.queues.slots import Slots
-from foundation_lab.simulation.queues.usage_log import UsageLog
+from foundation_lab.simulation.resources.slots import Slots
+from foundation_lab.simulation.resources.usage_log import UsageLog
 from foundation_lab.telemetry import events
 from foundation_lab.telemetry.resource_facts import HOLDING, ResourceFacts
 from foundation_lab.units.quantities import Seconds, converts_arguments, whole

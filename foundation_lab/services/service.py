@@ -21,7 +21,7 @@ from foundation_lab.services.custom.methods import (
     methods_of,
 )
 from foundation_lab.services.custom.open_calls import OpenCalls
-from foundation_lab.simulation.invocation import error_name
+from foundation_lab.simulation.calls.invocation import error_name
 from foundation_lab.telemetry import events
 from foundation_lab.telemetry.callbacks import start_work
 from foundation_lab.telemetry.event import Event

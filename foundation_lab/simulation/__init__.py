@@ -1,19 +1,20 @@
-"""The discrete-event simulation engine: virtual time, processes, resources and random streams.
+"""The discrete-event simulation engine: processes, resources and random streams.
 
 Start with `engine` and `environment`. Users work with a `Simulation`, which extends `Environment`
 with telemetry, a recording, components and coroutines.
 
 - `kernel`: the event queue, the run loop, processes and timers.
-- `queues`: the resources and slots that processes wait for.
-- `asyncio_loop`, `coroutines`: run asyncio code on the simulation's clock.
-- `patching`: makes `time` and `datetime` read that clock.
-- `concurrency`: keeps runs in different threads apart.
+- `resources`: the resources and slots that processes wait for.
+- `calls`: how a service calls the function that it was given.
+- `randomness`: the seeded random streams.
+- `coroutines`: runs asyncio code on the simulation's clock, with the loop of `virtual_runtime`.
+- `simpy_recording`: records plain SimPy models.
+- `parallel_runs`: keeps runs in different threads apart.
 - `disturbances`: the hooks that the race search uses.
-- `simpy_models`, `watching`: record plain SimPy models and resources.
-- `mistakes`, `overrides`: explain common errors in a model, and warn about ignored overrides.
-- `completion`: runs a simulation to its end.
-- `ending`: then checks the run for defects in the model.
-- `drain`: continues it to see how its open work ends; `open_work` finds that in its processes.
+- `run_to_end`: runs a simulation to its end.
+- `checks`: looks for mistakes in the model, during and after the run.
+- `drain`: continues it to see how its open work ends; `open_work` and `active_requests` find that.
+- `kill_owned`: ends all code of one owner, such as a crashed agent.
 
 Public names are listed in `__init__.pyi` and loaded on first use, so importing one module of the
 engine does not import the others.

@@ -142,8 +142,8 @@ class FaultLedger:
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterator, Sequence
 
-    from foundation_lab.recording.schema import StoredFaults
-    from foundation_lab.simulation.asyncio_loop.tasks import TaskEmitter
+    from foundation_lab.recording.manifest.schema import StoredFaults
+    from foundation_lab.simulation.coroutines import TaskEmitter
 
     Owner: TypeAlias = Process | TaskEmitter
 else:

@@ -12,33 +12,42 @@ def process(sim):
 sim.run_async(customer(sim, breaker))
 ```
 
-asyncio is imported on first use.
+The loop and its clock are in `virtual_runtime`, which is imported on first use; see `loop_class`.
+This is the only module of the engine that names its types.
 """
 
+# ruff: noqa: PLC0414  (the rest of the engine takes these types from here)
 from __future__ import annotations
 
 import re
 from contextlib import ExitStack, contextmanager, suppress
 from contextvars import copy_context
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, cast
 
 import simpy
 
+from foundation_lab._interface import loop_class
 from foundation_lab.errors import TaskFailed
-from foundation_lab.simulation.delegated_call import DelegatedCall
+from foundation_lab.simulation.calls.delegated_call import DelegatedCall
 from foundation_lab.simulation.kernel.process import ABANDONED
 from foundation_lab.simulation.kernel.waiting import Ongoing
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine, Generator, Iterator
 
-    from foundation_lab.simulation.asyncio_loop.clocks.clock import Clock
-    from foundation_lab.simulation.asyncio_loop.executor import Inline
-    from foundation_lab.simulation.asyncio_loop.loop import VirtualLoop
-    from foundation_lab.simulation.asyncio_loop.poller import Poller
     from foundation_lab.simulation.engine import Simulation
     from foundation_lab.simulation.kernel.process import Process
     from foundation_lab.simulation.kernel.waiting import Blocked
+    from foundation_lab.virtual_runtime.asyncio_loop.executor import Inline
+    from foundation_lab.virtual_runtime.asyncio_loop.loop import VirtualLoop as VirtualLoop
+    from foundation_lab.virtual_runtime.clocks.clock import Clock
+    from foundation_lab.virtual_runtime.real_io.poller import Poller
+    from foundation_lab.virtual_runtime.tasks.handles import TimerHandle as TimerHandle
+    from foundation_lab.virtual_runtime.tasks.tasks import (
+        EventFuture as EventFuture,
+        Task as Task,
+        TaskEmitter as TaskEmitter,
+    )
 
 _AWAITED_GENERATOR: Final = re.compile(
     r"generator can't be used in 'await'|'generator' object can't be awaited"
@@ -75,11 +84,7 @@ class Coroutines:
         """Return the event loop; see `Simulation.event_loop`."""
         loop = self.loop
         if loop is None or loop.is_closed() or (loop.apart and not loop.is_running()):
-            from foundation_lab.simulation.asyncio_loop.loop import (  # noqa: PLC0415  (asyncio is heavy)
-                VirtualLoop,
-            )
-
-            loop = self.loop = VirtualLoop(self._sim, **options)
+            self.loop = loop = cast("VirtualLoop", loop_class.load()(self._sim, **options))
         elif options:
             message = (
                 f"Cannot set {', '.join(options)}, because the simulation already has an event "
@@ -150,10 +155,8 @@ class Coroutines:
 
     async def do(self, generator: Generator[Any, Any, Any], name: str | None) -> Any:
         """Run a generator in a process, and return its result; see `Simulation.do`."""
-        from foundation_lab.simulation.asyncio_loop.blocking import require_loop_of  # noqa: PLC0415
-
         sim = self._sim
-        require_loop_of(sim)
+        _require_loop_of(sim)
         loop = sim.event_loop()
         emitter: Any = sim._active_proc
         words = getattr(emitter, "name", None) if name is None else name
@@ -189,6 +192,24 @@ class Coroutines:
         threads = (getattr(process._target, "loop", None) for process in self._sim._living)
         loops = [loop for loop in dict.fromkeys([self.loop, *threads]) if loop is not None]
         return [blocked for loop in loops for blocked in loop.blocked_tasks()]
+
+
+def describe_wait(task: object) -> str:
+    """Return a description of what a task waits for."""
+    return str(loop_class.load().describe_wait(task))
+
+
+def _require_loop_of(sim: Simulation) -> None:
+    """Raise `RuntimeError` outside of the simulation's loops, where a wait would never end."""
+    import asyncio  # noqa: PLC0415  (slow to import)
+
+    loop = asyncio._get_running_loop()
+    if getattr(loop, "sim", None) is not sim:
+        raise RuntimeError(
+            f"This coroutine is running on {loop!r}, which is not an event loop of {sim!r}. Run "
+            "it with sim.run_async(...) or, in a test, use the 'virtual_time' fixture with "
+            "loop_scope='function'."
+        )
 
 
 async def _end(process: Process, loop: VirtualLoop) -> BaseException | None:

@@ -1,6 +1,6 @@
 """The points at which a search for bugs may disturb a run.
 
-The search in `foundation_lab.testing.race_search` reruns a test, each time with a few disturbances
+The search in `foundation_lab.testing.races` reruns a test, each time with a few disturbances
 that can occur in production. It sets ``sim.disturber``, which is otherwise ``None``. Code that can
 carry out a disturbance offers it to that object:
 
@@ -22,8 +22,7 @@ from typing import TYPE_CHECKING, Any, Final, Protocol
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from foundation_lab.simulation.asyncio_loop.handles import TimerHandle
-    from foundation_lab.simulation.asyncio_loop.loop import VirtualLoop
+    from foundation_lab.simulation.coroutines import TimerHandle, VirtualLoop
 
 KINDS: Final = (
     *("expire", "stall"),

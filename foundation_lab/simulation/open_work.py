@@ -22,7 +22,7 @@ from foundation_lab.telemetry.events import request
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Mapping
-    from types import CodeType, FrameType
+    from types import CodeType
 
     from foundation_lab.simulation.engine import Simulation
 
@@ -101,15 +101,6 @@ def callers_of(process: Any) -> Iterator[Any]:
     """Yield the `Process.caller` of a process, then the caller of that, and so on."""
     while type(process) is Process and process.caller is not None:
         yield (process := process.caller)
-
-
-def frames_of(process: Any) -> list[FrameType]:
-    """Return the frames of the generators that a process is in, the outermost first."""
-    frames, generator = [], getattr(process, "_generator", None)
-    while (frame := getattr(generator, "gi_frame", None)) is not None:
-        frames.append(frame)
-        generator = getattr(generator, "gi_yieldfrom", None)
-    return frames
 
 
 def _is_inner(process: Process, calls: Mapping[Process, OpenItem]) -> bool:

@@ -21,6 +21,10 @@ def _original(name: str) -> Any:
 
 this_thread: Final[Callable[[], int]] = _original("get_ident")
 
+start_thread: Final = _thread.start_new_thread
+new_lock: Final = _thread.allocate_lock
+acquire_really: Final = _thread.LockType.acquire
+
 _RLOCK: Final[Any] = getattr(_thread, "RLock", None) or type(threading.RLock())  # undocumented
 _acquire: Final = _original("LockType").acquire
 _NEVER_FREE: Final = _original("allocate_lock")()

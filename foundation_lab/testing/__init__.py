@@ -5,10 +5,11 @@ Start with `expecting/expectations`.
 - `waiting`: runs a simulation until a condition holds.
 - `monitoring`: checks properties of a whole run.
 - `histories`: checks that what clients observe is linearizable.
-- `race_search`, `exploring`: search for race conditions, and vary the order of simultaneous steps.
-- `following`: tracks the application under test on a virtual or a real clock.
+- `races`: searches for race conditions.
+- `trials`: the seed and the schedule of one run of a test.
+- `clocks`: decides whether an assertion waits on a virtual or a real clock.
 - `vacuity`: warns about checks that could not have failed.
-- `plugin`: makes all of this available in pytest.
+- `plugin`, `pytest_runs`: make all of this available in pytest.
 
 pytest imports this package on every run, so the import must stay cheap. The public names listed in
 `__init__.pyi` are loaded on first use.

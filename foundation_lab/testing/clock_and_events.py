@@ -8,15 +8,15 @@ from typing import TYPE_CHECKING, Any
 from foundation_lab.errors import SchedulingError, users_frame
 from foundation_lab.telemetry.event import catalogue
 from foundation_lab.telemetry.pattern import dotted, name_matcher
+from foundation_lab.testing.clocks.run_until import (
+    require_outside,
+    require_seconds,
+    run_until_settled,
+)
 from foundation_lab.testing.expecting.failure_message import (
     compose,
     describe_ending,
     describe_simulation,
-)
-from foundation_lab.testing.following.run_until import (
-    require_outside,
-    require_seconds,
-    run_until_settled,
 )
 from foundation_lab.testing.past_events import plain_rows
 from foundation_lab.testing.vacuity.vacuous import warn_of_vacuous_check

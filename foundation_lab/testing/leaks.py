@@ -12,10 +12,10 @@ from typing import TYPE_CHECKING, Any, Literal, get_args
 import simpy
 
 from foundation_lab.simulation.component import Held
+from foundation_lab.simulation.kernel.frames import frames_of
 from foundation_lab.simulation.kernel.process import Process
 from foundation_lab.simulation.kernel.waiting import innermost_line
-from foundation_lab.simulation.open_work import frames_of
-from foundation_lab.simulation.queues.slots import Slots
+from foundation_lab.simulation.resources.slots import Slots
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator

@@ -30,11 +30,11 @@ def warn_of_objectives(sim: Simulation) -> None:
 
 
 def _problems(sim: Simulation) -> Iterator[str]:
-    from foundation_lab.analytics.judging.run_verdicts import on_directions, on_publishers
-    from foundation_lab.analytics.judging.single_run import verdict_on
     from foundation_lab.analytics.objectives.indicators.doubts import doubt_on
     from foundation_lab.analytics.objectives.indicators.each_value import judged_objectives
     from foundation_lab.analytics.objectives.verdicts import label_of
+    from foundation_lab.analytics.verdicts.run_verdicts import on_directions, on_publishers
+    from foundation_lab.analytics.verdicts.single_run import verdict_on
     from foundation_lab.prose import plain
     from foundation_lab.recording.objectives.judged import was_judged
     from foundation_lab.testing.vacuity.subject import Subject

@@ -18,14 +18,11 @@ from types import FrameType
 from typing import Any, Final
 
 from foundation_lab._shell_hints.shell import quoted
-from foundation_lab.simulation.asyncio_loop.poller import poller_of
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.simulation.kernel.process import MainProgramError, Process
-from foundation_lab.simulation.patching.originals import CLOCKS, running_thread
-from foundation_lab.testing.expecting.failure_message import waiting_processes
-from foundation_lab.testing.following.run_until import blocker_of
-from foundation_lab.testing.timer_thread import TimerThread
-from foundation_lab.testing.wall_clock import (
+from foundation_lab.testing.clocks.run_until import blocker_of
+from foundation_lab.testing.clocks.timer_thread import TimerThread
+from foundation_lab.testing.clocks.wall_clock import (
     GRACE,
     SPARED,
     Watch,
@@ -33,6 +30,9 @@ from foundation_lab.testing.wall_clock import (
     describe_stack,
     waiting_tasks,
 )
+from foundation_lab.testing.expecting.failure_message import waiting_processes
+from foundation_lab.virtual_runtime.patching.originals import CLOCKS, running_thread
+from foundation_lab.virtual_runtime.real_io.poller import poller_of
 from foundation_lab.virtual_runtime.threads.locks import VirtualLock, ident_of_running
 
 LIMIT: Final = 60.0

@@ -1,7 +1,7 @@
 """The unit of a model's clock, and how the times that a user writes are read on it.
 
 SimPy counts in plain numbers. If a model declares what they mean, its recording is converted to
-seconds once, by `recording.time_units`. From then on there are two rules:
+seconds once, by `recording.frames.time_units`. From then on there are two rules:
 
 - Frames hold seconds, as for any other run.
 - A plain number in an argument is in the model's unit, like the model's own ``env.timeout(5)``.

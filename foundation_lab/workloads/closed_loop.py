@@ -16,7 +16,7 @@ import simpy
 
 from foundation_lab.distributions.distribution import as_distribution
 from foundation_lab.simulation.arguments import a_function
-from foundation_lab.simulation.ending.foreign import warn_if_foreign
+from foundation_lab.simulation.checks.foreign import warn_if_foreign
 from foundation_lab.telemetry import events
 from foundation_lab.units.instants import reached
 from foundation_lab.units.quantities import (

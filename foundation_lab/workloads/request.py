@@ -14,8 +14,8 @@ from typing import TYPE_CHECKING, Any, ClassVar
 
 from msgspec.structs import replace
 
-from foundation_lab.simulation.invocation import error_name, invoke
-from foundation_lab.simulation.mistakes import hint_for, unstarted_call_in
+from foundation_lab.simulation.calls.invocation import error_name, invoke
+from foundation_lab.simulation.checks.mistakes import hint_for, unstarted_call_in
 from foundation_lab.simulation.open_work import OpenItem, stating
 from foundation_lab.telemetry import events
 from foundation_lab.telemetry.context import NO_CAUSE, Context, RequestAttributes
@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 
     from foundation_lab.simulation.engine import Simulation
     from foundation_lab.simulation.kernel.process import Process
-    from foundation_lab.simulation.queues.slots import Slots
+    from foundation_lab.simulation.resources.slots import Slots
 
 
 class Ledger:
@@ -114,7 +114,7 @@ def entered(ledger: Ledger, call: Callable[[], Any]) -> Generator[Any, Any, str]
         result = yield from invoke(call)
         if result is not None:
             if callable(result):
-                from foundation_lab.simulation.ending import uncalled_functions  # noqa: PLC0415  (for a fast start)
+                from foundation_lab.simulation.checks import uncalled_functions  # noqa: PLC0415  (for a fast start)
 
                 is_instant = sim.now == started
                 uncalled_functions.check_request(sim._ending, call, result, is_instant=is_instant)

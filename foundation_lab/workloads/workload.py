@@ -11,8 +11,8 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from foundation_lab.simulation.arguments import a_function, whole_or_none, with_method
-from foundation_lab.simulation.ending.foreign import warn_if_foreign
-from foundation_lab.simulation.queues.slots import Slots
+from foundation_lab.simulation.checks.foreign import warn_if_foreign
+from foundation_lab.simulation.resources.slots import Slots
 from foundation_lab.telemetry import events
 from foundation_lab.telemetry.context import NO_CAUSE, Context
 from foundation_lab.units.instants import reached

@@ -6,7 +6,7 @@ import pytest
 
 from foundation_lab import Crash, ServiceDown, TimedOut, analytics, inject
 from foundation_lab.agents import PeerSession
-from foundation_lab.analytics.calls.session_causes import explain, session_named
+from foundation_lab.analytics.agents.session_causes import explain, session_named
 from foundation_lab.recording.sessions.table import sessions_of
 from tests.recording.sessions.teams import team
 

@@ -15,7 +15,7 @@ from foundation_lab.agents import (
     Poll,
     Session,
 )
-from foundation_lab.analytics.calls.session_causes import explain, session_named
+from foundation_lab.analytics.agents.session_causes import explain, session_named
 from foundation_lab.errors import AgentsBusy
 
 YES = MajorityVote("pay?", ["yes", "no"], ballot=lambda _agent: "yes")

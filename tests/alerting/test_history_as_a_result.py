@@ -9,7 +9,7 @@ from python_calamine import CalamineWorkbook
 
 from foundation_lab import Simulation, lab
 from foundation_lab.alerting import AlertRule, backtest_series
-from foundation_lab.recording.missing_data import INTERRUPTED
+from foundation_lab.recording.missing_data.cautions import INTERRUPTED
 from foundation_lab.telemetry.metrics import Series
 
 TIMES = [0, 60, 120, 180, 240, 300]

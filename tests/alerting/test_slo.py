@@ -6,8 +6,8 @@ import pytest
 from foundation_lab.alerting.on_series.evaluator import SeriesEvaluator
 from foundation_lab.alerting.on_series.rules import rule_file
 from foundation_lab.alerting.slo import error_budget, slo
-from foundation_lab.telemetry.metrics.selector import selector
 from foundation_lab.telemetry.metrics.series import Series
+from foundation_lab.telemetry.promql.selector import selector
 from tests.alerting.promql.drawn import Source
 from tests.alerting.promql.promtool import needs_promtool
 

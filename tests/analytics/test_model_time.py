@@ -6,7 +6,7 @@ import pytest
 import simpy
 
 from foundation_lab import analytics, lab
-from foundation_lab.analytics.display import about_of
+from foundation_lab.analytics.results.captions import about_of
 from tests.analytics import kinds
 from tests.captions import caption_of
 

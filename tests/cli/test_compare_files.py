@@ -5,7 +5,7 @@ import json
 import pytest
 
 from foundation_lab import formats, lab
-from tests.analytics.changes.models import bakery_run
+from tests.analytics.comparisons.models import bakery_run
 from tests.cli.running import command_line, refused
 
 

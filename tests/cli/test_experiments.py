@@ -9,10 +9,10 @@ import polars as pl
 import pytest
 
 from foundation_lab.errors import SimulationFailed
-from foundation_lab.experiments.models.scenario import ScenarioModel
+from foundation_lab.experiments.harness.models.scenario import ScenarioModel
 from tests.cli.running import command_line, refused
 from tests.experiments.full_disk import fill_disk
-from tests.experiments.models import shop, sweep_here
+from tests.experiments.harness.models import shop, sweep_here
 
 SLOTS = "services.db.concurrency"
 

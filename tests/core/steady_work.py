@@ -6,7 +6,7 @@ from functools import partial
 
 import foundation_lab as fl
 from foundation_lab import agents, services, workloads
-from foundation_lab.simulation.queues import disciplines, shedding
+from foundation_lab.simulation.resources import disciplines, shedding
 from tests.services.wrappers import WRAPPERS
 from tests.verdicts.teams import PROTOCOLS, add_team
 

@@ -33,7 +33,7 @@ from foundation_lab.recording.storage.tables import EmitterTable
 from foundation_lab.simulation import Lifo
 from foundation_lab.simulation.kernel import run_loop
 from foundation_lab.simulation.kernel.process import Process
-from foundation_lab.simulation.queues.disciplines import Ticket
+from foundation_lab.simulation.resources.disciplines import Ticket
 from foundation_lab.telemetry.event import Event, Label, Seconds
 
 pytestmark = pytest.mark.skipif(not _core.IS_COMPILED, reason=_core.DESCRIPTION)

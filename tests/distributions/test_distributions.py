@@ -26,7 +26,7 @@ from foundation_lab.distributions.distribution import (
     uniform,
     weibull,
 )
-from foundation_lab.simulation.streams import Streams
+from foundation_lab.simulation.randomness.streams import Streams
 
 if TYPE_CHECKING:
     from foundation_lab.distributions.distribution import Distribution

@@ -12,7 +12,7 @@ import foundation_lab as fl
 from foundation_lab import lab
 from foundation_lab.agents.protocols.election import Election
 from foundation_lab.distributions.distribution import as_distribution
-from foundation_lab.experiments.reuse.fingerprint import fingerprint
+from foundation_lab.experiments.harness.run_cache.fingerprint import fingerprint
 
 GAMMA = stats.gamma(4, scale=0.02)
 HISTOGRAM = stats.rv_histogram(([3, 0, 7], [0.1, 0.2, 0.3, 0.4]))

@@ -10,7 +10,7 @@ import pytest
 from polars.testing import assert_frame_equal
 
 from foundation_lab import analytics, lab
-from foundation_lab.analytics.display import About, described
+from foundation_lab.analytics.results.captions import About, described
 from foundation_lab.documents.frames import with_units
 from foundation_lab.units.values import SECONDS, SHARE
 

@@ -10,7 +10,7 @@ import pytest
 from IPython.core.formatters import DisplayFormatter
 
 from foundation_lab import analytics, lab
-from foundation_lab.analytics.display import About, about_of, described
+from foundation_lab.analytics.results.captions import About, about_of, described
 from foundation_lab.prose import Note
 
 ROWS = {"time": [0.0, 1.0], "value": [1.0, 2.0]}

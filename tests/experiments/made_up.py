@@ -5,10 +5,10 @@ from types import SimpleNamespace
 import numpy as np
 from scipy import stats
 
-from foundation_lab.analytics.run_figures.outcome import Outcome
+from foundation_lab.analytics.run_metrics.outcome import Outcome
 from foundation_lab.analytics.streams.account import Client
 from foundation_lab.analytics.streams.latency import Latency
-from foundation_lab.experiments.results import Results, Runs
+from foundation_lab.experiments.sweep.results import Results, Runs
 
 
 def shifted(p_value, seed):

@@ -7,7 +7,7 @@ import pytest
 import foundation_lab as fl
 from foundation_lab import faults, lab
 from foundation_lab.faults.fault import KINDS
-from foundation_lab.recording.fault_names import fault_labels
+from foundation_lab.recording.faults.names import fault_labels
 
 
 class Throttle(fl.SlowDown, frozen=True, kw_only=True):

@@ -11,8 +11,8 @@ from foundation_lab import alerting, analytics, formats, lab
 from foundation_lab.errors import InvalidFile
 from foundation_lab.reporting import charts, summarise, views
 from foundation_lab.reporting.views.services import playback_of
-from foundation_lab.scenario.recorded_traffic.matching import traffic_of
-from foundation_lab.scenario.recorded_traffic.section import ReplaySpec
+from foundation_lab.scenario.sections.recorded_traffic.matching import traffic_of
+from foundation_lab.scenario.sections.recorded_traffic.section import ReplaySpec
 from tests.formats import random_traces
 from tests.formats.samples import write_lines
 

@@ -27,7 +27,7 @@ from foundation_lab.services import (
     Timeout,
 )
 from foundation_lab.simulation.engine import Simulation
-from foundation_lab.simulation.queues.slots import Slots
+from foundation_lab.simulation.resources.slots import Slots
 from tests.sizes import examples
 
 

@@ -10,7 +10,7 @@ import simpy
 from foundation_lab.errors import TimedOut
 from foundation_lab.services import Retry, Timeout, fixed_backoff
 from foundation_lab.simulation.engine import Simulation
-from foundation_lab.simulation.queues.slots import Slots
+from foundation_lab.simulation.resources.slots import Slots
 
 ASKED = {
     "resource": lambda sim: sim.Resource(1).request,

@@ -6,7 +6,7 @@ import simpy
 
 from foundation_lab.services import ConnectionManager, Queue, ResourceManager
 from foundation_lab.simulation.engine import Simulation
-from foundation_lab.simulation.queues.slots import Slots
+from foundation_lab.simulation.resources.slots import Slots
 
 
 class Place:

@@ -4,8 +4,8 @@ import pytest
 
 from foundation_lab import analytics, lab
 from foundation_lab.scenario.model import Scenario
-from foundation_lab.scenario.services import KINDS
-from foundation_lab.scenario.services.service import CallPosition
+from foundation_lab.scenario.sections.services import KINDS
+from foundation_lab.scenario.sections.services.service import CallPosition
 from tests.plain_arguments import plain_arguments
 
 DB = {"kind": "backend", "concurrency": 8, "service_time": {"kind": "exponential", "mean": 0.02}}

@@ -8,7 +8,7 @@ import pytest
 from foundation_lab.investigation.clues import HINT, NOTABLE, below
 from foundation_lab.investigation.period import Period
 from foundation_lab.investigation.sources.metrics import _clue, _described, _figures
-from foundation_lab.recording.schema import Facts
+from foundation_lab.recording.manifest.schema import Facts
 
 
 def clue(metric, usual, during):

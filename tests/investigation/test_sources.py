@@ -10,7 +10,7 @@ import polars as pl
 import pytest
 
 from foundation_lab import formats
-from foundation_lab.analytics.named_series.counters import levels
+from foundation_lab.analytics.series.counters import levels
 from foundation_lab.investigation.chart import investigation
 from foundation_lab.investigation.clues import Clue, is_conclusive, scores
 from foundation_lab.lab import investigate

@@ -12,9 +12,9 @@ from types import ModuleType
 import pytest
 
 from foundation_lab import Simulation, Workload, lab, poisson, telemetry
-from foundation_lab.experiments.models.dates import at_a_fixed_time_of_day
-from foundation_lab.experiments.models.source import model_to_repeat
-from foundation_lab.simulation.asyncio_loop.clocks import start_times
+from foundation_lab.experiments.harness.models.dates import at_a_fixed_time_of_day
+from foundation_lab.experiments.harness.models.source import model_to_repeat
+from foundation_lab.virtual_runtime.clocks import start_times
 
 
 class Gate:

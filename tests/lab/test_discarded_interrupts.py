@@ -10,7 +10,7 @@ import pytest
 
 from foundation_lab import Backend, Outage, Simulation, Workload, inject, lab, poisson
 from foundation_lab.errors import RunInterrupted
-from foundation_lab.simulation.ending import finished_runs
+from foundation_lab.simulation.checks import finished_runs
 from tests.experiments.explain.models import BYSTANDER, CRASH, LOST_REPLY, payments, quiet_run
 from tests.testing.inner import run_pytest
 

@@ -6,7 +6,7 @@ from types import ModuleType
 import pytest
 
 from foundation_lab import lab
-from foundation_lab.experiments.models.source import model_to_repeat
+from foundation_lab.experiments.harness.models.source import model_to_repeat
 
 CELL = """
 import functools, itertools, logging, os, random

@@ -10,7 +10,7 @@ import pytest
 from foundation_lab import Simulation, lab, reporting
 from foundation_lab.errors import InvalidFile, InvalidRecording, SimulationFailed
 from foundation_lab.reporting import views
-from tests.experiments.models import sweep_here
+from tests.experiments.harness.models import sweep_here
 from tests.handed_over import KEY, MODEL, received, write_model
 
 HERE = {"workers": 0, "progress": False}

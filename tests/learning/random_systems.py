@@ -15,7 +15,7 @@ import polars as pl
 
 from foundation_lab import formats, lab
 from foundation_lab.scenario.model import Scenario
-from foundation_lab.scenario.services.steps import own_seconds
+from foundation_lab.scenario.sections.services.steps import own_seconds
 
 DAY = [0.5, 0.7, 1.1, 1.3, 1.1, 0.7, 0.5]
 """The load over the length of a run, relative to that for which the workers are chosen."""

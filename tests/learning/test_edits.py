@@ -5,7 +5,7 @@ from typer.testing import CliRunner
 
 from foundation_lab.cli import app
 from foundation_lab.errors import InvalidFile
-from foundation_lab.scenario.documents.document import read_yaml
+from foundation_lab.scenario.yaml.document import read_yaml
 from tests.learning.traced import World, entry
 
 

@@ -10,8 +10,8 @@ from foundation_lab import Simulation, lab
 from foundation_lab.cli import app
 from foundation_lab.errors import InvalidFile, InvalidRecording
 from foundation_lab.learning import model as models
-from foundation_lab.scenario.documents.document import read_yaml
 from foundation_lab.scenario.load import load_scenario
+from foundation_lab.scenario.yaml.document import read_yaml
 from tests.learning.traced import World, working
 
 INTERNAL, SERVER, CLIENT = 1, 2, 3

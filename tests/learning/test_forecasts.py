@@ -3,7 +3,7 @@
 import pytest
 
 from foundation_lab import lab
-from foundation_lab.scenario.documents.document import read_yaml
+from foundation_lab.scenario.yaml.document import read_yaml
 from tests.learning.traced import CLIENT, CONSUMER, PRODUCER, SERVER, World, entry, working
 
 

@@ -9,8 +9,8 @@ from foundation_lab.learning.limits.search import Quality
 from foundation_lab.learning.readable.correlation import find_correlations
 from foundation_lab.learning.system import System
 from foundation_lab.recording.traces.requests import traces_of
-from foundation_lab.scenario.documents.document import read_yaml
-from foundation_lab.scenario.services.steps import call_sites, own_seconds
+from foundation_lab.scenario.sections.services.steps import call_sites, own_seconds
+from foundation_lab.scenario.yaml.document import read_yaml
 from tests.learning.random_systems import imported, one_in_ten, random_system, scenario
 
 WORK = {"work": {"kind": "gamma", "mean": 0.1, "shape": 2}}

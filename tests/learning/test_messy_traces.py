@@ -12,7 +12,7 @@ import simpy
 
 from foundation_lab import lab
 from foundation_lab.scenario.load import load_scenario
-from foundation_lab.scenario.services.steps import call_sites
+from foundation_lab.scenario.sections.services.steps import call_sites
 
 WORKERS = {"web": 99, "cart": 2, "pay": 2, "mail": 1, "audit": 99}
 SECONDS = {"web": 0.003, "cart": 0.08, "pay": 0.1, "mail": 0.05, "audit": 0.06}

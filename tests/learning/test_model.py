@@ -10,7 +10,7 @@ from bs4 import BeautifulSoup
 
 from foundation_lab.learning import Model, model as models
 from foundation_lab.recording.traces.requests import Table
-from foundation_lab.scenario.documents.document import read_yaml
+from foundation_lab.scenario.yaml.document import read_yaml
 from tests.learning.by_hand import request, rows, sequence, traces
 from tests.learning.limits.queued import bursts, with_waits
 

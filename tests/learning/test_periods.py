@@ -10,7 +10,7 @@ from foundation_lab import lab
 from foundation_lab.learning import Model, model as models
 from foundation_lab.learning.periods import choose_sample
 from foundation_lab.recording.traces.requests import Table
-from foundation_lab.scenario.documents.document import read_yaml
+from foundation_lab.scenario.yaml.document import read_yaml
 from tests.learning.by_hand import MS, first_come_first_served, random_queue, request, rows, traces
 
 

@@ -3,7 +3,7 @@
 import pytest
 
 from foundation_lab.learning.scenario_text import HEADER, scenario_text
-from foundation_lab.scenario.documents.document import read_yaml
+from foundation_lab.scenario.yaml.document import read_yaml
 
 
 def lines(data, comments=()):

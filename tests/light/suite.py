@@ -10,7 +10,7 @@ import time
 import pytest
 
 from foundation_lab import Backend, CircuitBreaker, telemetry
-from foundation_lab.simulation.ending.ending import as_defects
+from foundation_lab.simulation.checks.end_of_run import as_defects
 from foundation_lab.testing import VacuousWait, mark, never
 
 

@@ -18,7 +18,7 @@ def get_code(loader, name, original=SourceFileLoader.get_code):
 def outputs(folder):
     import foundation_lab as fl
     from foundation_lab import lab
-    from foundation_lab.analytics.run_tables.catalogue import table_named
+    from foundation_lab.analytics.summaries.catalogue import table_named
     from foundation_lab.reporting import summarise
 
     def model(seed=1, seconds=0.25):

@@ -34,7 +34,7 @@ def outputs(folder):
     import polars as pl
 
     from foundation_lab import formats, lab
-    from foundation_lab.analytics.run_tables.catalogue import table_named
+    from foundation_lab.analytics.summaries.catalogue import table_named
     from foundation_lab.units.formatting import duration_text
 
     loads = {}

@@ -3,8 +3,8 @@ from typing import Any
 import pytest
 
 from foundation_lab.recording.difference import first_difference, note_on, version_note
+from foundation_lab.recording.manifest.schema import Facts
 from foundation_lab.recording.recording import Recording
-from foundation_lab.recording.schema import Facts
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.telemetry import events
 from tests.recording.models import SEED, busy

@@ -5,7 +5,7 @@ import pytest
 
 from foundation_lab import formats, lab
 from foundation_lab.errors import TooLarge
-from foundation_lab.recording import calls
+from foundation_lab.recording.calls import table as calls
 from foundation_lab.recording.excerpt import between
 from foundation_lab.recording.recording import Recording
 from tests.formats import random_traces

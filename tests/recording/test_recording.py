@@ -7,8 +7,8 @@ import polars as pl
 import pytest
 
 from foundation_lab.errors import UnknownName
+from foundation_lab.recording.manifest.schema import STAMPS, DeclaredFailures, Facts
 from foundation_lab.recording.recording import Recording
-from foundation_lab.recording.schema import STAMPS, DeclaredFailures, Facts
 from foundation_lab.recording.storage.dtypes import SPINE
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.telemetry import catalogue, events

@@ -6,16 +6,16 @@ import pytest
 import simpy
 
 from foundation_lab import analytics, lab, telemetry
-from foundation_lab.analytics.run_tables.simpy_models import model_processes
-from foundation_lab.analytics.run_tables.waiting import finding
+from foundation_lab.analytics.summaries.simpy_models import model_processes
+from foundation_lab.analytics.summaries.waiting import finding
 from foundation_lab.charts.page.graphic import graphic_of
 from foundation_lab.reporting import charts
 from foundation_lab.reporting.findings.evidence import Evidence
 from foundation_lab.reporting.findings.opening import answer, reasons
 from foundation_lab.reporting.views.resources import resources_of
-from tests.analytics.run_tables.reading import names_of, rows_of
+from tests.analytics.summaries.reading import names_of, rows_of
 from tests.reporting.pages import render
-from tests.simulation.simpy_models import stores
+from tests.simulation.simpy_recording import stores
 
 
 def recorded(visits, until=120, gets=0, **options):

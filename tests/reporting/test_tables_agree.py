@@ -13,7 +13,7 @@ from foundation_lab.reporting.findings.evidence import Evidence
 from foundation_lab.reporting.findings.opening import reasons
 from foundation_lab.telemetry import emit
 from tests.analytics import kinds
-from tests.analytics.run_tables.reading import columns_of
+from tests.analytics.summaries.reading import columns_of
 from tests.reporting.pages import read_table, render
 
 

@@ -9,7 +9,7 @@ import pytest
 if TYPE_CHECKING:
     from pathlib import Path
 
-    from tests.scenario.documents.plans import Write
+    from tests.scenario.yaml.plans import Write
 
 
 @pytest.fixture

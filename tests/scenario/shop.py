@@ -5,12 +5,12 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from foundation_lab.scenario.load import load_scenario
-from tests.scenario.documents.plans import refused
+from tests.scenario.yaml.plans import refused
 
 if TYPE_CHECKING:
     from pathlib import Path
 
-    from foundation_lab.scenario.documents.diagnostics import Problem
+    from foundation_lab.scenario.yaml.diagnostics import Problem
 
 SHOP = """\
 name: shop

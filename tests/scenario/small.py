@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from foundation_lab.errors import InvalidFile
-from foundation_lab.scenario.documents.document import read_yaml
 from foundation_lab.scenario.load import scenario_of
+from foundation_lab.scenario.yaml.document import read_yaml
 
 if TYPE_CHECKING:
     from foundation_lab.scenario.model import Scenario

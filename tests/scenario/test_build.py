@@ -14,9 +14,9 @@ from foundation_lab import services as made
 from foundation_lab.scenario.build import build, build_services
 from foundation_lab.scenario.load import load_scenario
 from foundation_lab.scenario.model import Scenario
-from foundation_lab.scenario.schema.workload_section import ZipfKeys
-from foundation_lab.scenario.services import KINDS
-from foundation_lab.scenario.services.service import CallPosition
+from foundation_lab.scenario.sections.base.workload_section import ZipfKeys
+from foundation_lab.scenario.sections.services import KINDS
+from foundation_lab.scenario.sections.services.service import CallPosition
 from foundation_lab.simulation.engine import Simulation
 from tests.plain_arguments import plain_arguments
 from tests.scenario.parts import ARRIVALS, BACKEND, scenario

@@ -12,8 +12,8 @@ from ruamel.yaml import YAML
 
 from foundation_lab import exponential, lab
 from foundation_lab.errors import InvalidFile, InvalidRecording
-from foundation_lab.scenario.documents.in_memory import document_of_dict
 from foundation_lab.scenario.load import load_scenario
+from foundation_lab.scenario.yaml.in_memory import document_of_dict
 from tests.scenario.bakery import TEXT
 
 

@@ -11,8 +11,8 @@ from foundation_lab.scenario.load import load_scenario
 from foundation_lab.scenario.sections.arrivals import CountArrivals
 from foundation_lab.scenario.sections.workloads import OpenSpec
 from tests.platforms import link
-from tests.scenario.documents.plans import refused
 from tests.scenario.shop import line_of, shop
+from tests.scenario.yaml.plans import refused
 
 if TYPE_CHECKING:
     from pathlib import Path

@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING
 import pytest
 from pydantic import ValidationError
 
-from foundation_lab.scenario.documents.document import read_yaml, schema
 from foundation_lab.scenario.load import load_scenario
 from foundation_lab.scenario.model import Scenario
+from foundation_lab.scenario.yaml.document import read_yaml, schema
 from tests.scenario.shop import SHOP, line_of, shop, wrong
 
 if TYPE_CHECKING:

@@ -7,10 +7,10 @@ import pytest
 from foundation_lab import lab
 from foundation_lab.alerting import InMemoryNotifier, Recipients, Route
 from foundation_lab.errors import EventsNotKept, SimulationFailed
-from foundation_lab.recording.origin import model_of
+from foundation_lab.recording.source_model import model_of
 from foundation_lab.scenario import run as running
 from foundation_lab.scenario.run import RecordedScenario, run_scenario
-from foundation_lab.scenario.what_if.changes import with_what_ifs
+from foundation_lab.scenario.sections.what_if.changes import with_what_ifs
 from tests.scenario.small import small
 
 ALWAYS = "alerts=[{alert: Always, expr: vector(1)}]"

@@ -11,7 +11,7 @@ import pytest
 
 from foundation_lab import lab
 from foundation_lab.reporting import summarise
-from foundation_lab.scenario.documents.document import read_yaml
+from foundation_lab.scenario.yaml.document import read_yaml
 from foundation_lab.telemetry import events
 
 if TYPE_CHECKING:

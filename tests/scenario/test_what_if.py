@@ -7,8 +7,8 @@ import pytest
 from foundation_lab import lab
 from foundation_lab.errors import InvalidFile
 from foundation_lab.scenario.build import build
-from foundation_lab.scenario.documents.document import read_yaml
 from foundation_lab.scenario.load import scenario_of
+from foundation_lab.scenario.yaml.document import read_yaml
 from tests.scenario.what_if_shop import SHOP, shop
 
 

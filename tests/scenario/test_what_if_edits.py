@@ -4,7 +4,7 @@ import pytest
 
 from foundation_lab.errors import InvalidFile
 from foundation_lab.scenario.recorded import Action, RecordedRequest
-from foundation_lab.scenario.what_if.recorded_calls import with_hit_ratio, with_max_calls
+from foundation_lab.scenario.sections.what_if.recorded_calls import with_hit_ratio, with_max_calls
 from tests.scenario.what_if_shop import shop
 
 

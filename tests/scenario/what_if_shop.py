@@ -1,7 +1,7 @@
 """A small shop, which the tests of changes to a scenario begin with."""
 
-from foundation_lab.scenario.documents.document import read_yaml
 from foundation_lab.scenario.load import complete_scenario
+from foundation_lab.scenario.yaml.document import read_yaml
 
 SHOP = """
 name: shop

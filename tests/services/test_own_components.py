@@ -21,7 +21,7 @@ from foundation_lab import (
     poisson,
     request,
 )
-from foundation_lab.simulation.queues.disciplines import ticket_for
+from foundation_lab.simulation.resources.disciplines import ticket_for
 
 
 class Answering(RetryBudget):

@@ -49,21 +49,21 @@ from foundation_lab.services import (
     pool_presets,
     retry_after_or,
 )
-from foundation_lab.simulation.invocation import invoke
+from foundation_lab.simulation.calls.invocation import invoke
 from foundation_lab.simulation.node_clock import NodeClock
-from foundation_lab.simulation.queues.disciplines import (
+from foundation_lab.simulation.resources.disciplines import (
     AdaptiveLifo,
     EarliestDeadline,
     Lifo,
     Priority,
 )
-from foundation_lab.simulation.queues.fair import Fair
-from foundation_lab.simulation.queues.shedding import CoDel, ControlledDelay, DeadlineAware
+from foundation_lab.simulation.resources.fair import Fair
+from foundation_lab.simulation.resources.shedding import CoDel, ControlledDelay, DeadlineAware
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from foundation_lab.simulation.queues.disciplines import QueueDiscipline
+    from foundation_lab.simulation.resources.disciplines import QueueDiscipline
     from tests.services.worlds import World
 
 DISCIPLINES: list[Callable[[], QueueDiscipline | None]] = [

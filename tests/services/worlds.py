@@ -13,8 +13,8 @@ import msgspec
 
 from foundation_lab.errors import ServiceError
 from foundation_lab.services import HealthMonitor, ReplicaSet, Timeout, outcome_of, pipeline
+from foundation_lab.simulation.calls.invocation import invoke
 from foundation_lab.simulation.engine import Simulation
-from foundation_lab.simulation.invocation import invoke
 from foundation_lab.workloads.request import Sender
 
 if TYPE_CHECKING:

@@ -28,8 +28,8 @@ from foundation_lab.services import (
     pipeline,
 )
 from foundation_lab.simulation.engine import Simulation
-from foundation_lab.simulation.queues.disciplines import AdaptiveLifo
-from foundation_lab.simulation.queues.shedding import ControlledDelay
+from foundation_lab.simulation.resources.disciplines import AdaptiveLifo
+from foundation_lab.simulation.resources.shedding import ControlledDelay
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator

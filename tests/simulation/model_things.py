@@ -41,7 +41,7 @@ def by_class_of_simpy(env: simpy.Environment, name: str) -> Callable[..., Any]:
 
 def by_own_class(env: simpy.Environment, name: str) -> Callable[..., Any]:
     from foundation_lab.simulation.kernel import events, process
-    from foundation_lab.simulation.queues import resources
+    from foundation_lab.simulation.resources import resources
 
     made: Callable[..., Any] = next(
         getattr(module, name) for module in (events, process, resources) if hasattr(module, name)

@@ -31,7 +31,7 @@ SEED = 33
 MODULES = {
     "kernel.events": ["AllOf", "AnyOf", "Event", "Timeout"],
     "kernel.process": ["Process"],
-    "queues.resources": [
+    "resources.resources": [
         "Container",
         "FilterStore",
         "PreemptiveResource",

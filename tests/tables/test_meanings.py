@@ -9,7 +9,7 @@ import polars as pl
 import pytest
 
 from foundation_lab import formats
-from foundation_lab.scenario.schema.trace_files import read_counts, read_numbers
+from foundation_lab.scenario.sections.base.trace_files import read_counts, read_numbers
 from foundation_lab.tables.files import read_table
 from foundation_lab.tables.parse_options import ParseOptions
 from tests.tables.files import numbers, refusal, seconds, written

@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 
 from foundation_lab import Inline, testing
-from foundation_lab.testing.exploring.exploration import Exploration
+from foundation_lab.testing.trials.exploration import Exploration
 from tests.testing.inner import run_pytest
 
 pytest_plugins = ["pytester"]

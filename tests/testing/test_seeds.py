@@ -4,7 +4,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from foundation_lab.testing.trial import Trial
+from foundation_lab.testing.trials.trial import Trial
 from tests.testing.inner import run_pytest
 
 if TYPE_CHECKING:

@@ -2,7 +2,7 @@
 
 from foundation_lab import Simulation
 from foundation_lab.testing import virtual_time
-from foundation_lab.testing.timer_thread import TimerThread
+from foundation_lab.testing.clocks.timer_thread import TimerThread
 
 
 def test_timer_does_not_read_the_virtual_clock():

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from foundation_lab.simulation.engine import Simulation
-from foundation_lab.simulation.patching.originals import new_lock, start_thread
+from foundation_lab.telemetry.real_threads import new_lock, start_thread
 from foundation_lab.testing import virtual_time
 from foundation_lab.testing.watchdog import Watchdog
 from tests.platforms import needs

@@ -2,7 +2,7 @@ import warnings
 
 import pytest
 
-from foundation_lab.simulation.concurrency import turns
+from foundation_lab.simulation.parallel_runs import turns
 
 
 @pytest.fixture(autouse=True)

@@ -7,8 +7,8 @@ from logging.handlers import MemoryHandler
 import pytest
 
 from foundation_lab import lab, telemetry
-from foundation_lab.simulation.concurrency import turns
-from foundation_lab.simulation.simpy_models import block
+from foundation_lab.simulation.parallel_runs import turns
+from foundation_lab.simulation.simpy_recording import block
 from foundation_lab.telemetry.application import EMITTING, listeners, ownership, real_time_bus
 from tests.threads.programs import PATIENCE, coroutine, crossed, function, plain_simpy, started
 

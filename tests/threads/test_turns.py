@@ -15,8 +15,8 @@ import simpy
 
 from foundation_lab import lab
 from foundation_lab.errors import RunInterrupted, SimulationFailed, ignoring_warnings
-from foundation_lab.experiments.reuse.inputs import Watch
-from foundation_lab.simulation.concurrency import pausing, turns
+from foundation_lab.experiments.harness.run_cache.inputs import Watch
+from foundation_lab.simulation.parallel_runs import pausing, turns
 from tests.platforms import needs
 from tests.threads.programs import (
     PATIENCE,

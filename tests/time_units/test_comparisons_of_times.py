@@ -9,7 +9,11 @@ from pathlib import Path
 import pytest
 
 PACKAGE = Path(__file__).parents[2] / "foundation_lab"
-COMPONENTS = ("agents", "alerting", "faults", "services", "simulation", "workloads")
+COMPONENTS = (
+    *("agents", "alerting", "faults", "services", "simulation", "workloads"),
+    *(f"virtual_runtime/{part}" for part in ("asyncio_loop", "clocks", "network", "patching")),
+    *(f"virtual_runtime/{part}" for part in ("real_io", "real_threads", "tasks")),
+)
 TIMES = re.compile(
     r"_?(now|time|instant|when|until|due|deadline|since|began|delay|wait|waited|duration|elapsed"
     r"|lag|age|gap|rtt|latency|expires|.*_at)"
@@ -17,9 +21,9 @@ TIMES = re.compile(
 
 THE_QUEUE = {
     "simulation/kernel/event_queue.py",
-    "simulation/asyncio_loop/loop.py",
-    "simulation/asyncio_loop/readings.py",
-    "simulation/asyncio_loop/standalone.py",
+    "virtual_runtime/asyncio_loop/loop.py",
+    "virtual_runtime/clocks/readings.py",
+    "virtual_runtime/asyncio_loop/standalone.py",
     "simulation/kernel/run_loop.py",
     "simulation/environment.py",
 }
@@ -44,22 +48,22 @@ ALLOWED = {
     "services/custom/job_log.py: last.end < now": "before the exact comparison",
     "services/load_balancer/peak_ewma.py: latency >= FORGOTTEN": "a mark, no measured time",
     "services/rate_limiter/limits.py: now + wait >= time": "rounds a wait up",
-    "simulation/simpy_models/plain_events.py: end > began": "SimPy's own instants",
-    "simulation/simpy_models/run.py: now > began": "SimPy's own instants",
-    "simulation/watching/watch.py: asked < began == now": "SimPy's own instants",
-    "simulation/watching/watch.py: since[1] < its_own[1] == now": "SimPy's own instants",
-    "simulation/watching/watch.py: since[1] < self._holding[latest][4] == now": "the same",
-    "simulation/asyncio_loop/clocks/kept_times.py: time > _DAY": "whether a number is a date",
-    "simulation/asyncio_loop/clocks/kept_times.py: (now - time) % 1 <= now - self._real_end": (
-        "real time"
+    "simulation/simpy_recording/plain_events.py: end > began": "SimPy's own instants",
+    "simulation/simpy_recording/run.py: now > began": "SimPy's own instants",
+    "simulation/resources/watching/watch.py: asked < began == now": "SimPy's own instants",
+    "simulation/resources/watching/watch.py: since[1] < its_own[1] == now": "SimPy's own instants",
+    "simulation/resources/watching/watch.py: since[1] < self._holding[latest][4] == now": (
+        "the same"
     ),
-    "simulation/asyncio_loop/clocks/kept_times.py: "
+    "virtual_runtime/clocks/kept_times.py: time > _DAY": "whether a number is a date",
+    "virtual_runtime/clocks/kept_times.py: (now - time) % 1 <= now - self._real_end": ("real time"),
+    "virtual_runtime/clocks/kept_times.py: "
     "self._first - 1 <= (epoch + time) * unit <= self._latest + 1": "a second of slack",
     "simulation/drain/watchdog.py: waited >= _GRACE": "real time",
     "simulation/drain/watchdog.py: spent - began > LONGEST_IN_INSTANTS * limit": "CPU time",
-    "simulation/asyncio_loop/peers.py: waited < DELIVERY": "real time",
-    "simulation/asyncio_loop/poller.py: waited < IN_TRANSIT": "real time",
-    "simulation/asyncio_loop/poller.py: waited < last_grace": "real time",
+    "virtual_runtime/real_io/peers.py: waited < DELIVERY": "real time",
+    "virtual_runtime/real_io/poller.py: waited < IN_TRANSIT": "real time",
+    "virtual_runtime/real_io/poller.py: waited < last_grace": "real time",
 }
 
 

@@ -6,9 +6,9 @@ import time
 import pytest
 
 from foundation_lab import Simulation
-from foundation_lab.simulation.asyncio_loop.poller import poller_of
-from foundation_lab.simulation.patching import originals
 from foundation_lab.testing import virtual_time
+from foundation_lab.virtual_runtime.patching import originals
+from foundation_lab.virtual_runtime.real_io.poller import poller_of
 
 
 def suite(sim=None):

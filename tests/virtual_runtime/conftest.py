@@ -6,7 +6,7 @@ from types import SimpleNamespace
 import pytest
 
 from foundation_lab import Simulation, testing
-from foundation_lab.simulation.asyncio_loop import poller
+from foundation_lab.virtual_runtime.real_io import poller
 from foundation_lab.virtual_runtime.threads import system_waits
 from tests.platforms import CAT
 from tests.virtual_runtime.blocks import suite

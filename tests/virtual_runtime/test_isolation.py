@@ -21,7 +21,7 @@ import pytest
 from foundation_lab import Crash, Simulation, inject
 from foundation_lab.agents import Network
 from foundation_lab.testing import virtual_time
-from foundation_lab.testing.exploring.exploration import Exploration
+from foundation_lab.testing.trials.exploration import Exploration
 from tests.platforms import not_under_wine
 from tests.testing.inner import run_pytest
 

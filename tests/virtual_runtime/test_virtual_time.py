@@ -26,7 +26,7 @@ from foundation_lab import telemetry
 from foundation_lab.errors import DeadlockError, LivelockError
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.testing import virtual_time
-from foundation_lab.testing.exploring.exploration import Exploration
+from foundation_lab.testing.trials.exploration import Exploration
 from tests.platforms import not_under_wine
 from tests.testing.inner import run_pytest
 

@@ -6,7 +6,7 @@ import pytest
 from scipy import stats
 
 from foundation_lab.simulation.engine import Simulation
-from foundation_lab.simulation.streams import Streams
+from foundation_lab.simulation.randomness.streams import Streams
 from foundation_lab.workloads.arrivals import (
     Arrivals,
     VaryingRate,

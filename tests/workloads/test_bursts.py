@@ -10,7 +10,7 @@ import pytest
 from scipy import integrate
 
 from foundation_lab.distributions.distribution import constant
-from foundation_lab.simulation.streams import Streams
+from foundation_lab.simulation.randomness.streams import Streams
 from foundation_lab.workloads.bursts import bootstrap_arrivals, on_off, switching
 from foundation_lab.workloads.changing_rates import diurnal, ramp, sinusoidal, spikes, staircase
 

@@ -19,8 +19,8 @@ from foundation_lab.services import (
     TokenBucket,
     fixed_backoff,
 )
+from foundation_lab.simulation.calls.invocation import invoke
 from foundation_lab.simulation.engine import Simulation
-from foundation_lab.simulation.invocation import invoke
 from foundation_lab.telemetry import events
 from foundation_lab.workloads.arrivals import constant_rate, poisson, timestamps
 from foundation_lab.workloads.workload import Workload, request

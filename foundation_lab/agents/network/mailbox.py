@@ -11,11 +11,11 @@ from foundation_lab.agents.network.participant import Participant
 from foundation_lab.agents.network.requests import Request
 from foundation_lab.errors import TimedOut
 from foundation_lab.simulation.arguments import length
-from foundation_lab.simulation.invocation import error_name
+from foundation_lab.simulation.calls.invocation import error_name
 from foundation_lab.simulation.kernel.events import Event
 from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.simulation.kernel.waiting import Wait, trigger
-from foundation_lab.simulation.termination import terminate
+from foundation_lab.simulation.kill_owned import terminate
 from foundation_lab.telemetry import events
 from foundation_lab.units.quantities import Seconds
 

@@ -9,7 +9,7 @@ import msgspec
 
 from foundation_lab.agents.protocols.protocol import Poll, as_resend_interval
 from foundation_lab.errors import SessionFailed
-from foundation_lab.simulation.invocation import waiting_for
+from foundation_lab.simulation.calls.invocation import waiting_for
 from foundation_lab.telemetry import Invariant, events
 from foundation_lab.units.quantities import PositiveSeconds, converts_arguments
 

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from foundation_lab.alerting.notifying.routing import AlertDelivery
     from foundation_lab.alerting.on_events.rules import Rule
     from foundation_lab.alerting.on_series.rules import AlertRule
-    from foundation_lab.recording.schema import SentNotification
+    from foundation_lab.recording.manifest.schema import SentNotification
 
 
 class Dispatcher:
@@ -78,7 +78,7 @@ class Dispatcher:
         ]
         if not found:
             return ()
-        from foundation_lab.recording.schema import SentNotification  # noqa: PLC0415  (slow)
+        from foundation_lab.recording.manifest.schema import SentNotification  # noqa: PLC0415  (slow)
 
         return tuple(
             SentNotification(

@@ -13,7 +13,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from math import isfinite
 from typing import Any, NamedTuple, Protocol
 
-from foundation_lab.telemetry.metrics.notation import number_text
+from foundation_lab.telemetry.promql.notation import number_text
 
 SEVERITIES = ("", "none", "debug", "info", "ticket", "warning", "error", "page", "critical")
 """Severities in ascending order; any other one ranks between ``warning`` and ``error``."""

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
     from foundation_lab.alerting.notifying.time_intervals import TimeInterval
-    from foundation_lab.telemetry.metrics.selector import Matcher
+    from foundation_lab.telemetry.promql.selector import Matcher
     from foundation_lab.units.quantities import PositiveSeconds, Seconds, WholeOrZero
 
 GROUP_WAIT = 30.0

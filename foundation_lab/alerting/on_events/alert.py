@@ -17,7 +17,7 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Literal
 
 from foundation_lab.alerting.on_events.conditions import NEVER
-from foundation_lab.telemetry.metrics.selector import Matcher
+from foundation_lab.telemetry.promql.selector import Matcher
 from foundation_lab.units.instants import reached
 
 if TYPE_CHECKING:

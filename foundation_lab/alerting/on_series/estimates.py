@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from foundation_lab.alerting.promql.evaluation import Result
     from foundation_lab.alerting.promql.labels import Labels
     from foundation_lab.alerting.promql.store import Store
-    from foundation_lab.telemetry.metrics.expression import Expression
+    from foundation_lab.telemetry.promql.expression import Expression
 
 
 class Confirmed(NamedTuple):

@@ -35,8 +35,8 @@ from foundation_lab.alerting.promql.parsing import parse
 from foundation_lab.alerting.promql.store import Store
 from foundation_lab.alerting.promql.vectors import Vector, merged
 from foundation_lab.alerting.templates.printing import Sample
-from foundation_lab.telemetry.metrics.expression import walk
-from foundation_lab.telemetry.metrics.selector import (
+from foundation_lab.telemetry.promql.expression import walk
+from foundation_lab.telemetry.promql.selector import (
     WHOLE_PAST,
     Selector,
     Subquery,
@@ -54,8 +54,8 @@ if TYPE_CHECKING:
     from foundation_lab.alerting.promql.blocks import Flags, Integers
     from foundation_lab.alerting.promql.labels import Labels
     from foundation_lab.alerting.promql.vectors import Fail
-    from foundation_lab.telemetry.metrics.expression import Expression
     from foundation_lab.telemetry.metrics.series import SeriesSource
+    from foundation_lab.telemetry.promql.expression import Expression
 
 _CELLS: Final = 100_000
 """About how many values an operation has at once, so that they fit into the processor's cache."""

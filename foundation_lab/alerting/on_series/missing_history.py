@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from foundation_lab.alerting.promql.spacing import first_samples
 from foundation_lab.alerting.promql.vectors import COMPARISONS
-from foundation_lab.telemetry.metrics.expression import (
+from foundation_lab.telemetry.promql.expression import (
     Aggregation,
     Call,
     Negation,
@@ -26,7 +26,7 @@ from foundation_lab.telemetry.metrics.expression import (
     Operation,
     walk,
 )
-from foundation_lab.telemetry.metrics.selector import Selector, Subquery, Window
+from foundation_lab.telemetry.promql.selector import Selector, Subquery, Window
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -36,7 +36,7 @@ if TYPE_CHECKING:
     from foundation_lab.alerting.promql.blocks import Integers
     from foundation_lab.alerting.promql.store import Store
     from foundation_lab.alerting.promql.vectors import Vector
-    from foundation_lab.telemetry.metrics.expression import Expression
+    from foundation_lab.telemetry.promql.expression import Expression
 
 _GROWING: Final = (
     "rate", "increase", "delta", "changes", "resets",

@@ -14,9 +14,9 @@ from foundation_lab.alerting.promql.labels import BOUNDS, NAME
 from foundation_lab.alerting.promql.over_time import FUNCTIONS
 from foundation_lab.alerting.promql.spacing import step_of
 from foundation_lab.errors import UnknownName
-from foundation_lab.telemetry.metrics.expression import Aggregation, Call, Operation, Text, walk
-from foundation_lab.telemetry.metrics.notation import duration_text, quoted
-from foundation_lab.telemetry.metrics.selector import LOOKBACK, Selector, Window
+from foundation_lab.telemetry.promql.expression import Aggregation, Call, Operation, Text, walk
+from foundation_lab.telemetry.promql.notation import duration_text, quoted
+from foundation_lab.telemetry.promql.selector import LOOKBACK, Selector, Window
 from foundation_lab.units.formatting import first_few
 
 if TYPE_CHECKING:
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from foundation_lab.alerting.on_series.plan import Step
     from foundation_lab.alerting.promql.blocks import Block
     from foundation_lab.alerting.promql.store import Store
-    from foundation_lab.telemetry.metrics.expression import Expression
+    from foundation_lab.telemetry.promql.expression import Expression
     from foundation_lab.units.clock import Clock
 
 _NEED_TWO: Final = ("rate", "irate", "increase", "delta", "idelta", "deriv", "predict_linear")

@@ -16,8 +16,8 @@ from foundation_lab.alerting.on_series.alerts import SeriesAlerts
 from foundation_lab.alerting.on_series.rules import AlertRule
 from foundation_lab.alerting.promql.blocks import Table
 from foundation_lab.alerting.promql.labels import ALERT, NAME, accepts
-from foundation_lab.telemetry.metrics.expression import walk
-from foundation_lab.telemetry.metrics.selector import Selector, Subquery
+from foundation_lab.telemetry.promql.expression import walk
+from foundation_lab.telemetry.promql.selector import Selector, Subquery
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from foundation_lab.alerting.on_series.rules import RecordingRule, RuleGroup
     from foundation_lab.alerting.promql.labels import Labels
     from foundation_lab.alerting.promql.store import Store
-    from foundation_lab.telemetry.metrics.expression import Expression
+    from foundation_lab.telemetry.promql.expression import Expression
 
 ALERTS: Final = "ALERTS"
 """The metric that is 1 for each pending or firing alert."""

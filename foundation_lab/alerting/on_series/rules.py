@@ -18,16 +18,16 @@ from foundation_lab.alerting.arguments import check_name, is_whole, set_fields
 from foundation_lab.alerting.on_events.rules import names_of
 from foundation_lab.alerting.templates import Template
 from foundation_lab.errors import DoubtfulResult
-from foundation_lab.telemetry.metrics.expression import Call, Expression, Text, walk
-from foundation_lab.telemetry.metrics.notation import (
+from foundation_lab.telemetry.promql.expression import Call, Expression, Text, walk
+from foundation_lab.telemetry.promql.notation import (
     METRIC_NAME,
     Duration,
     duration_text,
     is_label,
     seconds,
 )
-from foundation_lab.telemetry.metrics.regex import Refusal, refusal
-from foundation_lab.telemetry.metrics.selector import Selector, Subquery, Window
+from foundation_lab.telemetry.promql.regex import Refusal, refusal
+from foundation_lab.telemetry.promql.selector import Selector, Subquery, Window
 
 EVERY: Final = 15.0
 """The default time between two samples in seconds."""

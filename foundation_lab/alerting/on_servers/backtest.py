@@ -34,8 +34,9 @@ from foundation_lab.formats.servers.connection import Connection, Denied, Refuse
 from foundation_lab.formats.servers.period import Period
 from foundation_lab.formats.servers.prometheus import Prometheus
 from foundation_lab.output.progress import Progress
-from foundation_lab.telemetry.metrics.expression import Expression, as_expression, walk
-from foundation_lab.telemetry.metrics.selector import (
+from foundation_lab.telemetry.metrics.series import source_of
+from foundation_lab.telemetry.promql.expression import Expression, as_expression, walk
+from foundation_lab.telemetry.promql.selector import (
     LOOKBACK,
     WHOLE_PAST,
     Selector,
@@ -43,7 +44,6 @@ from foundation_lab.telemetry.metrics.selector import (
     Window,
     reach,
 )
-from foundation_lab.telemetry.metrics.series import source_of
 from foundation_lab.units.clock import Clock
 from foundation_lab.units.instants import reached
 

@@ -19,8 +19,8 @@ from foundation_lab.errors import UnknownName
 from foundation_lab.formats.servers.connection import Denied, Refused
 from foundation_lab.formats.servers.period import Period
 from foundation_lab.formats.servers.prometheus import Prometheus
-from foundation_lab.telemetry.metrics.expression import Expression, as_expression, walk
-from foundation_lab.telemetry.metrics.selector import Selector
+from foundation_lab.telemetry.promql.expression import Expression, as_expression, walk
+from foundation_lab.telemetry.promql.selector import Selector
 from foundation_lab.units.instants import passed
 
 _PROBED: Final = 20

@@ -22,14 +22,14 @@ from foundation_lab.alerting.on_series.rules import (
 )
 from foundation_lab.alerting.promql.evaluation import Supplied, Supplier
 from foundation_lab.alerting.promql.signatures import type_of
-from foundation_lab.telemetry.metrics.expression import (
+from foundation_lab.telemetry.promql.expression import (
     Expression,
     Number,
     Operation,
     as_expression,
     walk,
 )
-from foundation_lab.telemetry.metrics.selector import Selector, Subquery, Window
+from foundation_lab.telemetry.promql.selector import Selector, Subquery, Window
 
 Ask: TypeAlias = "Callable[[Expression, float], Supplier]"
 """Returns the server's results for an expression that is read every so many seconds."""

@@ -12,8 +12,8 @@ from foundation_lab.alerting.promql.vectors import Vector
 from foundation_lab.errors import TooLarge
 from foundation_lab.formats.servers.prometheus import Chunk
 from foundation_lab.output.memory import free_bytes
-from foundation_lab.telemetry.metrics.expression import walk
-from foundation_lab.telemetry.metrics.selector import Selector, Subquery
+from foundation_lab.telemetry.promql.expression import walk
+from foundation_lab.telemetry.promql.selector import Selector, Subquery
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from foundation_lab.alerting.promql.labels import Labels
     from foundation_lab.alerting.promql.vectors import Fail
     from foundation_lab.formats.servers.prometheus import Prometheus
-    from foundation_lab.telemetry.metrics.expression import Expression
+    from foundation_lab.telemetry.promql.expression import Expression
 
 _PER_VALUE: Final = 100
 """The free bytes of memory that a value needs: its own, and copies during the evaluation."""

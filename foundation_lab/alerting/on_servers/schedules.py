@@ -14,8 +14,8 @@ from foundation_lab.alerting.on_series.plan import ALERTS, SINCE
 from foundation_lab.alerting.on_series.rules import AlertRule
 from foundation_lab.alerting.on_servers.pushdown import interval_of
 from foundation_lab.alerting.promql.labels import ALERT
-from foundation_lab.telemetry.metrics.expression import as_expression, walk
-from foundation_lab.telemetry.metrics.selector import WHOLE_PAST, Selector, reach
+from foundation_lab.telemetry.promql.expression import as_expression, walk
+from foundation_lab.telemetry.promql.selector import WHOLE_PAST, Selector, reach
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

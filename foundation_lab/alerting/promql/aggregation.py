@@ -9,14 +9,14 @@ import numpy as np
 from foundation_lab.alerting.promql.labels import NAME, Keys, labels_of, only, without
 from foundation_lab.alerting.promql.over_time import quantiles, rounded_off
 from foundation_lab.alerting.promql.vectors import Vector, groups_of
-from foundation_lab.telemetry.metrics.notation import number_text
+from foundation_lab.telemetry.promql.notation import number_text
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from foundation_lab.alerting.promql.blocks import Flags, Floats
     from foundation_lab.alerting.promql.labels import Labels
-    from foundation_lab.telemetry.metrics.expression import Aggregation, Text
+    from foundation_lab.telemetry.promql.expression import Aggregation, Text
 
 
 def aggregated(vector: Vector, node: Aggregation, share: Floats | None, version: int) -> Vector:

@@ -14,7 +14,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from foundation_lab.alerting.promql.labels import Keys, Labels, accepted
-from foundation_lab.telemetry.metrics.selector import LOOKBACK, Matcher
+from foundation_lab.telemetry.promql.selector import LOOKBACK, Matcher
 
 Floats: TypeAlias = NDArray[np.float64]
 Integers: TypeAlias = NDArray[np.int64]

@@ -23,7 +23,7 @@ from foundation_lab.alerting.promql.vectors import (
     with_scalar,
 )
 from foundation_lab.alerting.promql.windows import Frame, Windows
-from foundation_lab.telemetry.metrics.expression import (
+from foundation_lab.telemetry.promql.expression import (
     Aggregation,
     Call,
     Expression,
@@ -33,7 +33,7 @@ from foundation_lab.telemetry.metrics.expression import (
     Text,
     operand_text,
 )
-from foundation_lab.telemetry.metrics.selector import Selector, Subquery, Window
+from foundation_lab.telemetry.promql.selector import Selector, Subquery, Window
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping

@@ -9,7 +9,7 @@ import numpy as np
 
 from foundation_lab.alerting.promql.labels import Keys, labels_of
 from foundation_lab.alerting.promql.vectors import Vector, merged
-from foundation_lab.telemetry.metrics.regex import expanded, pattern
+from foundation_lab.telemetry.promql.regex import expanded, pattern
 
 if TYPE_CHECKING:
     from collections.abc import Callable

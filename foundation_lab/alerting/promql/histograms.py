@@ -10,13 +10,13 @@ import numpy as np
 
 from foundation_lab.alerting.promql.labels import Keys, without
 from foundation_lab.alerting.promql.vectors import Vector, merged
-from foundation_lab.telemetry.metrics.expression import (
+from foundation_lab.telemetry.promql.expression import (
     Aggregation,
     Call,
     Expression,
     Operation,
 )
-from foundation_lab.telemetry.metrics.selector import Selector, Subquery, Window
+from foundation_lab.telemetry.promql.selector import Selector, Subquery, Window
 
 if TYPE_CHECKING:
     from foundation_lab.alerting.promql.blocks import Floats

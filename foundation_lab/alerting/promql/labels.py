@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Final, TypeAlias
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from foundation_lab.telemetry.metrics.selector import Matcher
+    from foundation_lab.telemetry.promql.selector import Matcher
 
 Labels: TypeAlias = tuple[tuple[str, str], ...]
 """Pairs of name and value in the order of the names; values are never empty."""

@@ -11,7 +11,7 @@ from foundation_lab.alerting.promql.labels import NAME
 from foundation_lab.alerting.promql.signatures import AGGREGATIONS, CALLS, check
 from foundation_lab.alerting.promql.tokens import Token, Tokens
 from foundation_lab.errors import nearest
-from foundation_lab.telemetry.metrics.expression import (
+from foundation_lab.telemetry.promql.expression import (
     PRECEDENCE,
     Aggregation,
     Call,
@@ -21,8 +21,8 @@ from foundation_lab.telemetry.metrics.expression import (
     Operation,
     Text,
 )
-from foundation_lab.telemetry.metrics.notation import LABEL_NAME
-from foundation_lab.telemetry.metrics.selector import Matcher, Selector, Subquery, Window
+from foundation_lab.telemetry.promql.notation import LABEL_NAME
+from foundation_lab.telemetry.promql.selector import Matcher, Selector, Subquery, Window
 
 T = TypeVar("T")
 

@@ -14,7 +14,7 @@ from foundation_lab.alerting.promql.functions import DATES, VALUES
 from foundation_lab.alerting.promql.histograms import OF_NATIVE
 from foundation_lab.alerting.promql.over_time import FUNCTIONS
 from foundation_lab.alerting.promql.vectors import COMPARISONS
-from foundation_lab.telemetry.metrics.expression import (
+from foundation_lab.telemetry.promql.expression import (
     Aggregation,
     Call,
     Expression,
@@ -23,9 +23,9 @@ from foundation_lab.telemetry.metrics.expression import (
     Operation,
     Text,
 )
-from foundation_lab.telemetry.metrics.notation import is_label
-from foundation_lab.telemetry.metrics.regex import pattern
-from foundation_lab.telemetry.metrics.selector import Subquery, Window
+from foundation_lab.telemetry.promql.notation import is_label
+from foundation_lab.telemetry.promql.regex import pattern
+from foundation_lab.telemetry.promql.selector import Subquery, Window
 
 CALLS: Final = {
     **dict.fromkeys((*FUNCTIONS, "absent_over_time"), "r"),

@@ -18,8 +18,8 @@ if TYPE_CHECKING:
 
     from foundation_lab.alerting.promql.blocks import Block, Integers
     from foundation_lab.alerting.promql.labels import Labels
-    from foundation_lab.telemetry.metrics.selector import Selector
     from foundation_lab.telemetry.metrics.series import Latest, Series, SeriesSource
+    from foundation_lab.telemetry.promql.selector import Selector
 
 _ALWAYS: Final = 10**13
 """More milliseconds than any recording has."""

@@ -9,7 +9,7 @@ from collections.abc import Callable
 from typing import Final, NamedTuple
 
 from foundation_lab.alerting.promql.strings import unquoted
-from foundation_lab.telemetry.metrics.expression import PRECEDENCE
+from foundation_lab.telemetry.promql.expression import PRECEDENCE
 
 _MS: Final = {"y": 365 * 864e5, "w": 7 * 864e5, "d": 864e5, "h": 36e5, "m": 6e4, "s": 1e3, "ms": 1}
 _DURATION = re.compile("".join(rf"(?:(\d+){unit})?" for unit in _MS))

@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
     from foundation_lab.alerting.promql.blocks import Flags, Floats, Integers
     from foundation_lab.alerting.promql.labels import Labels
-    from foundation_lab.telemetry.metrics.expression import Operation
+    from foundation_lab.telemetry.promql.expression import Operation
 
     Fail = Callable[[Flags, str], None]
     """Marks ticks at which an expression has no result, with the reason."""

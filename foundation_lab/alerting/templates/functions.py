@@ -15,8 +15,8 @@ from typing import Any, Final
 from urllib.parse import quote_plus
 
 from foundation_lab.alerting.templates.printing import Sample, printf, text_of, type_of
-from foundation_lab.telemetry.metrics.notation import STRICT_DURATION, seconds
-from foundation_lab.telemetry.metrics.regex import expanded, pattern, refusal
+from foundation_lab.telemetry.promql.notation import STRICT_DURATION, seconds
+from foundation_lab.telemetry.promql.regex import expanded, pattern, refusal
 
 
 def _digits(value: float) -> str:

@@ -1,7 +1,7 @@
 """The `lab` analyses. Each is one module, or a folder if it has a search and its own wording.
 
 An analysis has two steps: ``examine`` reduces one run or dataframe to a small summary, and
-``conclude`` combines the summaries into a result. `analytics.explore` does everything else. Start
+``conclude`` combines the summaries into a result. `analytics.toolkit` does everything else. Start
 with `histogram`, which is the shortest.
 
 - `percentiles`, `histogram`, `trends`, `correlations`, `anomalies`, `breakdown`: the analyses.

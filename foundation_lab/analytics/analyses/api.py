@@ -12,13 +12,13 @@ from foundation_lab.analytics.analyses.correlations import analysis as _correlat
 from foundation_lab.analytics.analyses.histogram import analysis as _histogram
 from foundation_lab.analytics.analyses.percentiles import analysis as _percentiles, over_time
 from foundation_lab.analytics.analyses.trends import analysis as _trends
-from foundation_lab.analytics.arguments import require_not_negative
-from foundation_lab.analytics.explore.dispatch import study_of, survey_of
-from foundation_lab.analytics.explore.query import Data, Failed, Names, Query, as_names
-from foundation_lab.analytics.explore.result import Analysis
-from foundation_lab.analytics.explore.windows import Length, Windows
+from foundation_lab.analytics.inputs.arguments import require_not_negative
 from foundation_lab.analytics.stats.quantiles import NumberList, as_quantiles
-from foundation_lab.recording.inputs import opens_paths
+from foundation_lab.analytics.toolkit.dispatch import study_of, survey_of
+from foundation_lab.analytics.toolkit.query import Data, Failed, Names, Query, as_names
+from foundation_lab.analytics.toolkit.result import Analysis
+from foundation_lab.analytics.toolkit.windows import Length, Windows
+from foundation_lab.recording.inputs.opening import opens_paths
 from foundation_lab.units.clock import Moment
 from foundation_lab.units.quantities import many, seconds
 

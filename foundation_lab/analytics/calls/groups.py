@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 import polars as pl
 
 from foundation_lab.analytics.streams.grouped import measure_groups
-from foundation_lab.recording.call_roles import has_role
-from foundation_lab.recording.calls import SCHEMA, callers_of
+from foundation_lab.recording.calls.roles import has_role
+from foundation_lab.recording.calls.table import SCHEMA, callers_of
 from foundation_lab.recording.sessions.table import NO_PROTOCOL, sessions_of, with_ids_of_requests
 from foundation_lab.recording.traces.balancers import balanced_hosts
 from foundation_lab.telemetry.events import coordination, load_balancer

@@ -12,9 +12,9 @@ from typing import Any, Final
 import numpy as np
 import polars as pl
 
-from foundation_lab.analytics.frames import series_as_durations, time_column
+from foundation_lab.analytics.inputs.frames import series_as_durations, time_column
 from foundation_lab.errors import warn
-from foundation_lab.recording import dataframes
+from foundation_lab.recording.frames import dataframes
 
 _EXAMINED: Final = 1_000
 """The number of first rows that are examined."""

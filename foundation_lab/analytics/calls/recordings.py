@@ -8,26 +8,26 @@ from typing import Any, Final, TypeAlias
 
 import polars as pl
 
-from foundation_lab.analytics.arguments import require_finite_times
 from foundation_lab.analytics.calls.call_trees import requests
 from foundation_lab.analytics.calls.periods import require_one_row_per_call
-from foundation_lab.analytics.frames import (
+from foundation_lab.analytics.inputs.arguments import require_finite_times
+from foundation_lab.analytics.inputs.frames import (
     Timed,
     durations_fit,
     has_time,
     series_as_durations,
     with_time_index,
 )
-from foundation_lab.analytics.subjects import refuse_several
-from foundation_lab.recording import dataframes
-from foundation_lab.recording.calls import ROOT_COLUMNS, SCHEMA
-from foundation_lab.recording.inputs import imported_work
+from foundation_lab.analytics.inputs.rows import refuse_several
+from foundation_lab.recording.calls.table import ROOT_COLUMNS, SCHEMA
+from foundation_lab.recording.frames import dataframes
+from foundation_lab.recording.inputs.opening import imported_work
+from foundation_lab.recording.manifest.schema import EMPTY_OUTCOMES, Facts, TableFacts
+from foundation_lab.recording.missing_data.unknown_outcomes import are_unsure, without_old_mark
 from foundation_lab.recording.recording import Recording
-from foundation_lab.recording.schema import EMPTY_OUTCOMES, Facts, TableFacts
 from foundation_lab.recording.storage.dtypes import SPINE
 from foundation_lab.recording.storage.parts import FramePart
 from foundation_lab.recording.traces.routes import OPERATIONS
-from foundation_lab.recording.unknown_outcomes import are_unsure, without_old_mark
 from foundation_lab.tables.roles.log_columns import LogColumns
 from foundation_lab.telemetry.call_parts import OUTCOMES
 from foundation_lab.units.quantities import date_of

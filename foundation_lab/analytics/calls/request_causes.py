@@ -11,22 +11,22 @@ from typing import Any, Final, NamedTuple
 
 import polars as pl
 
+from foundation_lab.analytics.agents.session_causes import explain, listed
 from foundation_lab.analytics.calls.call_trees import (
     add_inner_calls,
     by_parent,
     path_steps,
 )
-from foundation_lab.analytics.calls.session_causes import explain, listed
 from foundation_lab.errors import DeadlinePassed, TimedOut
+from foundation_lab.recording.calls.relays.wrappers import is_relay
 from foundation_lab.recording.events import Events
-from foundation_lab.recording.relays.wrappers import is_relay
+from foundation_lab.recording.missing_data.unknown_outcomes import HAS_FAILED
 from foundation_lab.recording.sessions.table import failed_sessions
 from foundation_lab.recording.texts.secrets import without_secrets
 from foundation_lab.recording.traces.attributes import shown_calls
 from foundation_lab.recording.traces.call_table import served_calls
 from foundation_lab.recording.traces.failures import FAILED, inner_failures
 from foundation_lab.recording.traces.timeouts import interrupted_calls
-from foundation_lab.recording.unknown_outcomes import HAS_FAILED
 from foundation_lab.telemetry import events
 from foundation_lab.telemetry.event import event_text
 from foundation_lab.telemetry.pattern import StoredName

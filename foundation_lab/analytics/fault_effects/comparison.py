@@ -24,7 +24,7 @@ from foundation_lab.analytics.stats.short_arrays import quantiles_of
 from foundation_lab.analytics.streams.ledger import Ledger
 from foundation_lab.analytics.streams.marking import USUAL, Thresholds
 from foundation_lab.measures.items import ROUNDING, Items
-from foundation_lab.recording.selections import Selection
+from foundation_lab.recording.objectives.selections import Selection
 from foundation_lab.recording.work.kinds import Kind
 
 Measure: TypeAlias = Literal["errors", "unfinished", "latency", "tail", "wait", "rate"]

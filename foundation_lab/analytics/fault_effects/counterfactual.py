@@ -27,7 +27,7 @@ from foundation_lab.analytics.streams.end_to_end import DerivedWork, derived_wor
 from foundation_lab.analytics.streams.ledger import Ledger, ledger_of
 from foundation_lab.analytics.streams.marking import USUAL, Thresholds
 from foundation_lab.recording.events import Events
-from foundation_lab.recording.fault_spans import fault_spans
+from foundation_lab.recording.faults.periods import fault_spans
 from foundation_lab.telemetry.events import agent, fault
 
 if TYPE_CHECKING:

@@ -13,8 +13,8 @@ from typing import TYPE_CHECKING
 import polars as pl
 
 from foundation_lab.analytics.fault_effects.reactions import is_clearly_more
-from foundation_lab.recording.calls import compact_calls
-from foundation_lab.recording.remembered import once_per_run
+from foundation_lab.recording.cache.remembered import once_per_run
+from foundation_lab.recording.calls.table import compact_calls
 
 if TYPE_CHECKING:
     from foundation_lab.recording.events import Events

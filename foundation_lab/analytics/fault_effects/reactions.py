@@ -10,7 +10,7 @@ from typing import Final, NamedTuple
 import polars as pl
 
 from foundation_lab.analytics.fault_effects import reaction_outcomes as outcomes
-from foundation_lab.recording.call_roles import starts_of_attempts
+from foundation_lab.recording.calls.roles import starts_of_attempts
 from foundation_lab.recording.events import Events
 from foundation_lab.telemetry.event import Event
 from foundation_lab.telemetry.events import circuit_breaker, fallback, queue

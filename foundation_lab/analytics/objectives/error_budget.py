@@ -23,7 +23,7 @@ from foundation_lab.analytics.objectives.indicators.items import graded_work
 from foundation_lab.analytics.objectives.indicators.subjects import Unmeasurable
 from foundation_lab.analytics.objectives.verdicts import objectives
 from foundation_lab.errors import UnknownName
-from foundation_lab.recording.fault_names import name_faults
+from foundation_lab.recording.faults.names import name_faults
 from foundation_lab.recording.objectives import names
 from foundation_lab.units.formatting import share_text
 

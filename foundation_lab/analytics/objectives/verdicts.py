@@ -10,23 +10,23 @@ from typing import ClassVar, Final
 import msgspec
 from msgspec.structs import replace
 
-from foundation_lab.analytics.description import Description
 from foundation_lab.analytics.objectives.indicators.each_value import judged_objectives
 from foundation_lab.analytics.objectives.indicators.readings import Meter, reading_of_aggregates
 from foundation_lab.analytics.objectives.indicators.subjects import Unmeasurable, stream_of
 from foundation_lab.analytics.objectives.judge import Reading, judge
 from foundation_lab.analytics.objectives.table import Check, Target, Unit
+from foundation_lab.analytics.results.description import Description
 from foundation_lab.analytics.streams.account import ONLY_SUCCESSFUL, Client
 from foundation_lab.errors import UnknownName
 from foundation_lab.prose import code
+from foundation_lab.recording.cache.remembered import once_per_run
 from foundation_lab.recording.events import Events
+from foundation_lab.recording.frames.time_units import has_unknown_unit
+from foundation_lab.recording.manifest.schema import Facts
 from foundation_lab.recording.objectives import names
 from foundation_lab.recording.objectives.declaring import OF_JOURNEYS, Objective
+from foundation_lab.recording.objectives.selections import selected_name, split_selection
 from foundation_lab.recording.objectives.stored import objectives_in
-from foundation_lab.recording.remembered import once_per_run
-from foundation_lab.recording.schema import Facts
-from foundation_lab.recording.selections import selected_name, split_selection
-from foundation_lab.recording.time_units import has_unknown_unit
 from foundation_lab.recording.work.kinds import LATENCY, OBSERVED, end_to_end_name
 from foundation_lab.units.clock import Clock
 from foundation_lab.units.formatting import (

@@ -8,11 +8,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from foundation_lab._interface.suggestions import explains_keywords
-from foundation_lab.analytics.explore.dispatch import survey_of
-from foundation_lab.analytics.explore.query import Query, as_names
-from foundation_lab.analytics.explore.survey import Survey
-from foundation_lab.analytics.explore.windows import Windows
-from foundation_lab.analytics.named_series.table import holds_series
+from foundation_lab.analytics.inputs.runs import RUN, Sweep
 from foundation_lab.analytics.objectives.display import card_of as objectives_card
 from foundation_lab.analytics.overview.card import card_of
 from foundation_lab.analytics.overview.components import without_idle_balancers
@@ -22,19 +18,23 @@ from foundation_lab.analytics.overview.observing import observe_run, run_of
 from foundation_lab.analytics.overview.result import Overview
 from foundation_lab.analytics.overview.runs import Purpose, Runs
 from foundation_lab.analytics.run_names import MOST_WINDOWS, context_of, names_in
-from foundation_lab.analytics.runs import RUN, Sweep
+from foundation_lab.analytics.series.table import holds_series
 from foundation_lab.analytics.streams.end_to_end import explored_streams
+from foundation_lab.analytics.toolkit.dispatch import survey_of
+from foundation_lab.analytics.toolkit.query import Query, as_names
+from foundation_lab.analytics.toolkit.survey import Survey
+from foundation_lab.analytics.toolkit.windows import Windows
 from foundation_lab.charts.drawing.incidents import lanes_of_runs
 from foundation_lab.charts.drawing.scales import round_step
 from foundation_lab.recording.events import Events
-from foundation_lab.recording.inputs import opens_paths
-from foundation_lab.recording.time_units import has_unknown_unit
+from foundation_lab.recording.frames.time_units import has_unknown_unit
+from foundation_lab.recording.inputs.opening import opens_paths
 from foundation_lab.recording.work.kinds import LEADERLESS
 
 if TYPE_CHECKING:
-    from foundation_lab.analytics.explore.query import Data, Names
-    from foundation_lab.analytics.explore.source import Source
-    from foundation_lab.analytics.explore.windows import Length
+    from foundation_lab.analytics.toolkit.query import Data, Names
+    from foundation_lab.analytics.toolkit.source import Source
+    from foundation_lab.analytics.toolkit.windows import Length
     from foundation_lab.charts.names import Names as RunNames
     from foundation_lab.documents.blocks import Context
     from foundation_lab.units.clock import Moment

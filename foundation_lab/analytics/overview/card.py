@@ -5,10 +5,10 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
-from foundation_lab.analytics.explore.wording.phrases import on_durations, with_variant
 from foundation_lab.analytics.overview.figures import figures_of
 from foundation_lab.analytics.overview.tables import of_streams
 from foundation_lab.analytics.overview.wording import verdict_on
+from foundation_lab.analytics.toolkit.wording.phrases import on_durations, with_variant
 from foundation_lab.prose import Note
 from foundation_lab.recording.work.declared.entities import HOW_TO_DECLARE
 from foundation_lab.recording.work.kinds import OBSERVED
@@ -16,8 +16,8 @@ from foundation_lab.recording.work.kinds import OBSERVED
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from foundation_lab.analytics.explore.survey import Survey
     from foundation_lab.analytics.overview.runs import Runs
+    from foundation_lab.analytics.toolkit.survey import Survey
     from foundation_lab.documents.card import Card
 
 

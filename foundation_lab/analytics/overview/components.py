@@ -9,7 +9,6 @@ from typing import TYPE_CHECKING, Any, Final
 import numpy as np
 import polars as pl
 
-from foundation_lab.analytics.named_series.grid import Grid
 from foundation_lab.analytics.overview.kinds import (
     BALANCER,
     BREAKER,
@@ -20,12 +19,13 @@ from foundation_lab.analytics.overview.kinds import (
 )
 from foundation_lab.analytics.overview.levels import Level, capacities
 from foundation_lab.analytics.overview.tracks import Track
-from foundation_lab.analytics.queues.resource_usage import between_edges, existing
-from foundation_lab.analytics.usage.history import WITHOUT_SLOTS, ratio
-from foundation_lab.analytics.usage.reading import Usage
+from foundation_lab.analytics.series.grid import Grid
+from foundation_lab.analytics.utilisation.history import WITHOUT_SLOTS, ratio
+from foundation_lab.analytics.utilisation.reading import Usage
+from foundation_lab.analytics.utilisation.resource_usage import between_edges, existing
+from foundation_lab.recording.cache.remembered import remembered
+from foundation_lab.recording.counts_over_time import breaker_spans, has_breakers
 from foundation_lab.recording.excerpt import whole_run
-from foundation_lab.recording.remembered import remembered
-from foundation_lab.recording.spans import breaker_spans, has_breakers
 from foundation_lab.telemetry import events
 
 if TYPE_CHECKING:

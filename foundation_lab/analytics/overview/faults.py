@@ -23,8 +23,8 @@ from foundation_lab.telemetry.events.fault import Injected
 from foundation_lab.telemetry.events.request import Finished
 
 if TYPE_CHECKING:
-    from foundation_lab.analytics.explore.source import Source
     from foundation_lab.analytics.overview.runs import Run, Runs
+    from foundation_lab.analytics.toolkit.source import Source
     from foundation_lab.charts.drawing.chart import Lane
     from foundation_lab.charts.drawing.incidents import Span
 

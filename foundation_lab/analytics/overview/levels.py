@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 import numpy as np
 
-from foundation_lab.analytics.usage.history import ratio, rounding_error
+from foundation_lab.analytics.utilisation.history import ratio, rounding_error
 from foundation_lab.telemetry.store_facts import POOL
 
 if TYPE_CHECKING:
@@ -15,8 +15,8 @@ if TYPE_CHECKING:
     import polars as pl
 
     from foundation_lab.analytics.stats.floats import Numbers
-    from foundation_lab.analytics.usage.history import Steps
-    from foundation_lab.analytics.usage.reading import Usage
+    from foundation_lab.analytics.utilisation.history import Steps
+    from foundation_lab.analytics.utilisation.reading import Usage
 
 
 class Level(NamedTuple):

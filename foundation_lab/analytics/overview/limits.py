@@ -6,8 +6,8 @@ import math
 from functools import cached_property
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from foundation_lab.analytics.judging.single_run import verdicts_of
 from foundation_lab.analytics.objectives.indicators.subjects import stream_of
+from foundation_lab.analytics.verdicts.single_run import verdicts_of
 from foundation_lab.errors import UnknownName
 from foundation_lab.measures.items import ROUNDING
 from foundation_lab.measures.measure import measure
@@ -23,9 +23,9 @@ from foundation_lab.units.values import SHARE
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from foundation_lab.analytics.explore.source import Source
-    from foundation_lab.analytics.explore.subjects import Subject
     from foundation_lab.analytics.objectives.verdicts import Verdict
+    from foundation_lab.analytics.toolkit.source import Source
+    from foundation_lab.analytics.toolkit.subjects import Subject
     from foundation_lab.units.values import Formatter
 
 _SYNONYMS: Final = {"success": "error_rate", "goodput": "throughput"}

@@ -7,10 +7,6 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 import numpy as np
 
-from foundation_lab.analytics.explore.query import Scope
-from foundation_lab.analytics.explore.replicates import small_enough
-from foundation_lab.analytics.explore.windows import Windows
-from foundation_lab.analytics.judging.run_verdicts import verdict_table
 from foundation_lab.analytics.overview.components import component_tracks
 from foundation_lab.analytics.overview.faults import faults_in, lanes_in
 from foundation_lab.analytics.overview.limits import Limits
@@ -18,7 +14,11 @@ from foundation_lab.analytics.overview.pooling import summed_processes, tracks_o
 from foundation_lab.analytics.overview.runs import Purpose, Run
 from foundation_lab.analytics.overview.tracks import stream_tracks
 from foundation_lab.analytics.overview.wording import problems_of
-from foundation_lab.analytics.usage.reading import is_too_large
+from foundation_lab.analytics.toolkit.query import Scope
+from foundation_lab.analytics.toolkit.replicates import small_enough
+from foundation_lab.analytics.toolkit.windows import Windows
+from foundation_lab.analytics.utilisation.reading import is_too_large
+from foundation_lab.analytics.verdicts.run_verdicts import verdict_table
 from foundation_lab.measures.periods import windows_between
 from foundation_lab.measures.study import Replicate, Study
 from foundation_lab.recording.entities.counts import process_counts
@@ -26,7 +26,7 @@ from foundation_lab.recording.events import Events
 from foundation_lab.recording.in_code import code_by_digest, code_for
 
 if TYPE_CHECKING:
-    from foundation_lab.analytics.explore.source import Source
+    from foundation_lab.analytics.toolkit.source import Source
     from foundation_lab.measures.items import Numbers
 
 

@@ -9,12 +9,12 @@ from typing import TYPE_CHECKING, Any, Final
 import numpy as np
 import polars as pl
 
+from foundation_lab.analytics.inputs.runs import RUN
 from foundation_lab.analytics.overview import tables
 from foundation_lab.analytics.overview.chart import chart_of, method_of
 from foundation_lab.analytics.overview.components import OF_RESOURCES, OF_STORES
 from foundation_lab.analytics.overview.faults import actions_in
 from foundation_lab.analytics.overview.kinds import KINDS, RESOURCE, STREAM
-from foundation_lab.analytics.runs import RUN
 from foundation_lab.charts.drawing.incidents import actions_text
 from foundation_lab.documents import text
 from foundation_lab.documents.blocks import Figure, Paragraph, Role, Section

@@ -16,12 +16,12 @@ from foundation_lab.units.clock import Clock
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
-    from foundation_lab.analytics.explore.query import Scope
-    from foundation_lab.analytics.explore.subjects import Label
-    from foundation_lab.analytics.explore.windows import Windows
     from foundation_lab.analytics.objectives.verdicts import Verdict
     from foundation_lab.analytics.overview.tracks import Track
     from foundation_lab.analytics.stats.floats import Numbers
+    from foundation_lab.analytics.toolkit.query import Scope
+    from foundation_lab.analytics.toolkit.subjects import Label
+    from foundation_lab.analytics.toolkit.windows import Windows
     from foundation_lab.charts.drawing.chart import Lane
     from foundation_lab.charts.names import Names
     from foundation_lab.units.values import Formatter

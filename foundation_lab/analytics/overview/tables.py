@@ -6,10 +6,10 @@ import math
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any, Final
 
-from foundation_lab.analytics.judging.run_verdicts import shown_verdicts
 from foundation_lab.analytics.objectives.verdicts import label_of
 from foundation_lab.analytics.overview.facts import peak_of
 from foundation_lab.analytics.overview.kinds import KINDS, RESOURCE, STREAM, noun_of
+from foundation_lab.analytics.verdicts.run_verdicts import shown_verdicts
 from foundation_lab.charts.drawing.incidents import period_text
 from foundation_lab.documents.blocks import Section
 from foundation_lab.documents.cells import Cell, Changed, Phrase, Remarked, Strong, Worded

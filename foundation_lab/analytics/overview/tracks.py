@@ -8,22 +8,22 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 import numpy as np
 import polars as pl
 
-from foundation_lab.analytics.named_series.grid import Grid
 from foundation_lab.analytics.overview.kinds import STREAM
 from foundation_lab.analytics.overview.limits import Limit, Limits
+from foundation_lab.analytics.series.grid import Grid
 from foundation_lab.charts.drawing.marks import Request
 from foundation_lab.charts.request_ids import requests_of, timings_with_ids
 from foundation_lab.measures.items import ROUNDING, State
 from foundation_lab.recording.events import Events
+from foundation_lab.recording.missing_data.unknown_outcomes import HAS_FAILED
 from foundation_lab.recording.texts.redaction import shown_error, shown_errors
-from foundation_lab.recording.unknown_outcomes import HAS_FAILED
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterator, Mapping, Sequence
 
-    from foundation_lab.analytics.explore.source import Source
-    from foundation_lab.analytics.explore.subjects import Label, Subject
     from foundation_lab.analytics.stats.floats import Numbers
+    from foundation_lab.analytics.toolkit.source import Source
+    from foundation_lab.analytics.toolkit.subjects import Label, Subject
     from foundation_lab.measures.items import Items
     from foundation_lab.recording.in_code import Code
     from foundation_lab.recording.work.kinds import Work

@@ -11,8 +11,8 @@ from foundation_lab.analytics.overview import facts
 from foundation_lab.charts.drawing.texts import LONGEST_NAME, start_of
 from foundation_lab.measures.open_figures import bounds_of
 from foundation_lab.prose import code, of_stream, sentence, sentences
-from foundation_lab.recording.fault_names import name_faults
-from foundation_lab.recording.missing_data import IN_BRIEF, gaps_in
+from foundation_lab.recording.faults.names import name_faults
+from foundation_lab.recording.missing_data.cautions import IN_BRIEF, gaps_in
 from foundation_lab.recording.work.kinds import LATENCY
 from foundation_lab.units.formatting import count_text, first_few, joined
 from foundation_lab.units.values import COUNT, SECONDS, OpenFigure, is_number
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from foundation_lab.analytics.objectives.verdicts import Verdict
     from foundation_lab.analytics.overview.runs import Run, Runs
     from foundation_lab.analytics.overview.tracks import Track
-    from foundation_lab.recording.schema import Facts
+    from foundation_lab.recording.manifest.schema import Facts
 
 _DEFECTS: Final = {"violation": "an invariant was violated", "undecided": "a rule is undecided"}
 

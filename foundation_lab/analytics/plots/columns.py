@@ -15,7 +15,7 @@ from foundation_lab.charts.palette import BLUE, RED
 from foundation_lab.charts.shapes.curves import Curve, Panel
 from foundation_lab.charts.shapes.lines import MOST_PANELS, lines
 from foundation_lab.charts.shapes.scale import floats
-from foundation_lab.recording.unknown_outcomes import have_failed
+from foundation_lab.recording.missing_data.unknown_outcomes import have_failed
 from foundation_lab.recording.work.kinds import kind_of_rows
 from foundation_lab.telemetry.call_parts import OUTCOMES
 from foundation_lab.units.clock import clock_in
@@ -25,7 +25,7 @@ from foundation_lab.units.values import NUMBER, SECONDS
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from foundation_lab.analytics.display import About
+    from foundation_lab.analytics.results.captions import About
     from foundation_lab.analytics.stats.floats import Numbers
     from foundation_lab.charts.drawing.chart import Chart
 

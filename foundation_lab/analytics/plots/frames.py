@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 import polars as pl
 
-from foundation_lab.analytics.frames import (
+from foundation_lab.analytics.inputs.frames import (
     as_polars,
     default_time,
     has_time,
@@ -19,23 +19,23 @@ from foundation_lab.analytics.frames import (
     time_column,
     time_index,
 )
+from foundation_lab.analytics.inputs.rows import in_model_time, measures_of
+from foundation_lab.analytics.inputs.runs import RUN, AcrossSeeds
 from foundation_lab.analytics.plots import series, tables
 from foundation_lab.analytics.plots.columns import column_lines, values
 from foundation_lab.analytics.plots.service_map import service_map
-from foundation_lab.analytics.run_tables.frames import TABLE_OF_A_RUN
-from foundation_lab.analytics.runs import RUN, AcrossSeeds
-from foundation_lab.analytics.subjects import in_model_time, measures_of
+from foundation_lab.analytics.summaries.frames import TABLE_OF_A_RUN
 from foundation_lab.charts.drawing.canvas import empty_chart
 from foundation_lab.prose import plain, sentences, statements_of
-from foundation_lab.recording import dataframes
-from foundation_lab.recording.dates import dated
+from foundation_lab.recording.frames import dataframes
+from foundation_lab.recording.frames.dates import dated
 from foundation_lab.recording.work.kinds import kind_of_rows
 from foundation_lab.units.clock import Clock
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
-    from foundation_lab.analytics.display import About
+    from foundation_lab.analytics.results.captions import About
     from foundation_lab.charts.drawing.chart import Chart
 
     Plot = Callable[[pl.DataFrame, About], Chart]

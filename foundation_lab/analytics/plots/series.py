@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING, Final
 import numpy as np
 import polars as pl
 
+from foundation_lab.analytics.inputs.runs import RUN, AcrossSeeds
 from foundation_lab.analytics.plots.columns import groups_of, sampled, time_of_frame, unit_of_column
-from foundation_lab.analytics.runs import RUN, AcrossSeeds
 from foundation_lab.charts.drawing.canvas import empty_chart
 from foundation_lab.charts.shapes import heat_map as shape
 from foundation_lab.charts.shapes.curve_marks import MOST_LINES
@@ -18,7 +18,7 @@ from foundation_lab.charts.shapes.lines import BANDS, lines
 from foundation_lab.charts.shapes.scale import floats
 
 if TYPE_CHECKING:
-    from foundation_lab.analytics.display import About
+    from foundation_lab.analytics.results.captions import About
     from foundation_lab.charts.drawing.chart import Chart
 
 _TITLE: Final = "Series over time"

@@ -6,7 +6,7 @@ from typing import Any, Final, TypeAlias
 
 import polars as pl
 
-from foundation_lab.analytics.display import About
+from foundation_lab.analytics.results.captions import About
 from foundation_lab.charts.drawing.chart import Chart
 from foundation_lab.charts.drawing.texts import shortened
 from foundation_lab.charts.palette import GREEN, ORANGE, RED

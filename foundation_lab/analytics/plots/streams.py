@@ -7,24 +7,24 @@ from typing import TYPE_CHECKING, Any, Final
 
 import polars as pl
 
-from foundation_lab.analytics.display import About, about_of
-from foundation_lab.analytics.named_series.event_series import (
+from foundation_lab.analytics.inputs.rows import note_on_overdue
+from foundation_lab.analytics.inputs.runs import RUN
+from foundation_lab.analytics.results.captions import About, about_of
+from foundation_lab.analytics.series.event_series import (
     event_series,
     refers_to_events,
     series_names,
 )
-from foundation_lab.analytics.named_series.table import holds_series, time_series
-from foundation_lab.analytics.runs import RUN
+from foundation_lab.analytics.series.table import holds_series, time_series
 from foundation_lab.analytics.streams.stream_names import find_stream
 from foundation_lab.analytics.streams.streams import Stream, streams_of
-from foundation_lab.analytics.subjects import note_on_overdue
 from foundation_lab.charts.drawing.labels import numbered
 from foundation_lab.charts.drawing.texts import shortened, stream_words
 from foundation_lab.charts.request_ids import KIND, timings_with_ids
 from foundation_lab.errors import UnknownName
 from foundation_lab.prose import code
-from foundation_lab.recording.dataframes import backdrop_of
-from foundation_lab.recording.time_units import has_unknown_unit
+from foundation_lab.recording.frames.dataframes import backdrop_of
+from foundation_lab.recording.frames.time_units import has_unknown_unit
 from foundation_lab.recording.work.kinds import OF_SIMPY_MODELS
 from foundation_lab.units.formatting import duration_text, number_text, share_text
 from foundation_lab.units.values import SECONDS, SHARE

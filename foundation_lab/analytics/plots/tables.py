@@ -7,11 +7,11 @@ from typing import TYPE_CHECKING, Final
 
 import polars as pl
 
-from foundation_lab.analytics.frames import Timed
-from foundation_lab.analytics.named_series.windows import round_window
+from foundation_lab.analytics.inputs.frames import Timed
 from foundation_lab.analytics.plots import utilisation
 from foundation_lab.analytics.plots.columns import groups_of, time_of_frame, unit_of_column
-from foundation_lab.analytics.usage.history import OF_SIMPY
+from foundation_lab.analytics.series.windows import round_window
+from foundation_lab.analytics.utilisation.history import OF_SIMPY
 from foundation_lab.charts.drawing.texts import LONGEST_TOOLTIP, call_name, some_names
 from foundation_lab.charts.palette import BLUE, GREEN, GREY, ORANGE, OUTCOME_COLOURS, RED, SKY
 from foundation_lab.charts.shapes import curves
@@ -28,7 +28,7 @@ from foundation_lab.units.values import COUNT, NUMBER, SECONDS, SHARE
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from foundation_lab.analytics.display import About
+    from foundation_lab.analytics.results.captions import About
     from foundation_lab.charts.drawing.chart import Chart
 
 _MESSAGE_COLOURS: Final = {"handled": GREEN, "dropped": RED, "waiting": ORANGE, "in_flight": GREY}

@@ -9,11 +9,11 @@ from typing import Final
 import numpy as np
 import polars as pl
 
-from foundation_lab.analytics.frames import require_recording
+from foundation_lab.analytics.inputs.frames import require_recording
 from foundation_lab.analytics.plots.windows import Windows
 from foundation_lab.analytics.run_names import names_in
-from foundation_lab.analytics.usage.history import Array
-from foundation_lab.analytics.usage.reading import Usage
+from foundation_lab.analytics.utilisation.history import Array
+from foundation_lab.analytics.utilisation.reading import Usage
 from foundation_lab.charts.drawing.canvas import empty_chart
 from foundation_lab.charts.drawing.chart import Chart
 from foundation_lab.charts.drawing.texts import shortened

@@ -6,8 +6,8 @@ from typing import TYPE_CHECKING, Any, Final
 
 import numpy as np
 
-from foundation_lab.analytics.calendar_windows import Calendar, first_end_of
-from foundation_lab.analytics.named_series.grid import Grid
+from foundation_lab.analytics.inputs.calendar_windows import Calendar, first_end_of
+from foundation_lab.analytics.series.grid import Grid
 from foundation_lab.analytics.streams.streams import streams_of
 from foundation_lab.charts.drawing.scales import round_step
 from foundation_lab.charts.shapes.curves import Curve

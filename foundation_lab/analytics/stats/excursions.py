@@ -32,13 +32,13 @@ from typing import Final, NamedTuple
 
 import numpy as np
 
-from foundation_lab.analytics.outcomes import is_large_change
 from foundation_lab.analytics.stats.autocorrelation import (
     INDEPENDENT,
     correlation_time,
     inflation_of_mean,
     variance_of_steps,
 )
+from foundation_lab.analytics.stats.decision import is_large_change
 from foundation_lab.analytics.stats.floats import Numbers
 from foundation_lab.analytics.stats.segmentation import best_division, explained
 from foundation_lab.analytics.stats.short_arrays import (

@@ -16,10 +16,10 @@ from foundation_lab.analytics.streams.account import Account
 from foundation_lab.analytics.streams.ledger import Ledger, items_of, ledger_with
 from foundation_lab.analytics.streams.streams import Stream, streams_of
 from foundation_lab.measures.items import ROUNDING
+from foundation_lab.recording.cache.remembered import once_per_run
 from foundation_lab.recording.entities.processes import repeated_kinds
 from foundation_lab.recording.excerpt import whole_run
-from foundation_lab.recording.remembered import once_per_run
-from foundation_lab.recording.selections import split_selection
+from foundation_lab.recording.objectives.selections import split_selection
 from foundation_lab.recording.work import kinds
 from foundation_lab.recording.work.declared.entities import declared_work, leading_work
 from foundation_lab.recording.work.journeys.members import unrelated_streams

@@ -11,7 +11,7 @@ from foundation_lab.measures.items import Items
 from foundation_lab.measures.measure import measure
 from foundation_lab.measures.periods import windows_between
 from foundation_lab.measures.study import Study
-from foundation_lab.recording.unknown_outcomes import have_failed
+from foundation_lab.recording.missing_data.unknown_outcomes import have_failed
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

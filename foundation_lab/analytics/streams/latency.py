@@ -9,7 +9,7 @@ import msgspec
 import numpy as np
 import polars as pl
 
-from foundation_lab.analytics.description import Rate, Seconds, Share
+from foundation_lab.analytics.results.description import Rate, Seconds, Share
 from foundation_lab.measures.measure import measure as measure_work
 from foundation_lab.measures.metrics import LATENCIES, LATENCY_COLUMNS, METRICS, QUANTILES
 from foundation_lab.measures.study import Study

@@ -7,20 +7,20 @@ from typing import TYPE_CHECKING, cast
 import numpy as np
 import polars as pl
 
-from foundation_lab.analytics.frames import finite_rows
-from foundation_lab.analytics.selection import of_client
+from foundation_lab.analytics.inputs.frames import finite_rows
+from foundation_lab.analytics.inputs.rows import messages_instead, received_by_services, unmixed
+from foundation_lab.analytics.inputs.selection import of_client
 from foundation_lab.analytics.streams.ledger import items_of
-from foundation_lab.analytics.subjects import messages_instead, received_by_services, unmixed
 from foundation_lab.measures.items import DECIMALS, State
-from foundation_lab.recording.calls import has_calls
+from foundation_lab.recording.calls.table import has_calls
 from foundation_lab.recording.events import Events
-from foundation_lab.recording.unknown_outcomes import have_failed
+from foundation_lab.recording.missing_data.unknown_outcomes import have_failed
 from foundation_lab.recording.work.kinds import REQUESTS, Work, main_work
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from foundation_lab.analytics.frames import Frame, Rows, Timed
+    from foundation_lab.analytics.inputs.frames import Frame, Rows, Timed
 
 
 def rows_with(

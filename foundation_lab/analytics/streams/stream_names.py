@@ -11,8 +11,8 @@ from foundation_lab.analytics.streams.end_to_end import (
 )
 from foundation_lab.analytics.streams.ledger import items_of
 from foundation_lab.analytics.streams.streams import Stream, streams_of
-from foundation_lab.recording.described import is_described
-from foundation_lab.recording.selections import split_selection
+from foundation_lab.recording.causes.request_attributes import is_described
+from foundation_lab.recording.objectives.selections import split_selection
 from foundation_lab.recording.traces.attributes import COLUMNS
 from foundation_lab.recording.work import kinds
 from foundation_lab.recording.work.attributes import PREFIX, attribute_names

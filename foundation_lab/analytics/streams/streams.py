@@ -11,8 +11,8 @@ import polars as pl
 from foundation_lab.analytics.streams.ledger import items_of, ledger_of, parts_of
 from foundation_lab.measures.items import Items
 from foundation_lab.measures.study import Study
-from foundation_lab.recording.dataframes import with_facts_of
-from foundation_lab.recording.selections import Selection, selected_name, selected_words
+from foundation_lab.recording.frames.dataframes import with_facts_of
+from foundation_lab.recording.objectives.selections import Selection, selected_name, selected_words
 from foundation_lab.recording.sessions.labels import noun_for
 from foundation_lab.recording.storage.columnwise import filtered
 from foundation_lab.recording.work.kinds import SESSIONS, Kind, Work, work_named

@@ -33,7 +33,7 @@ from foundation_lab.charts.drawing.marks import (
 from foundation_lab.charts.drawing.texts import shortened
 from foundation_lab.charts.drawing.timeline import Timeline
 from foundation_lab.charts.palette import SOFT
-from foundation_lab.recording.overview import sample_text
+from foundation_lab.recording.reprs import sample_text
 from foundation_lab.units.formatting import count_text
 
 _SURROUNDINGS: Final = 170

@@ -20,11 +20,11 @@ from foundation_lab.charts.drawing.timeline import Timeline
 from foundation_lab.charts.names import Names
 from foundation_lab.charts.palette import ACTION_COLOUR, GREY, RED, UNUSUAL_COLOUR
 from foundation_lab.prose import CODE, code, plain
-from foundation_lab.recording.dataframes import Backdrop
-from foundation_lab.recording.fault_names import name_faults
-from foundation_lab.recording.fault_spans import fault_spans
+from foundation_lab.recording.counts_over_time import alert_spans, down_spans
+from foundation_lab.recording.faults.names import name_faults
+from foundation_lab.recording.faults.periods import fault_spans
+from foundation_lab.recording.frames.dataframes import Backdrop
 from foundation_lab.recording.sessions.absences import absences
-from foundation_lab.recording.spans import alert_spans, down_spans
 from foundation_lab.units.formatting import count_text
 from foundation_lab.units.values import Formatter
 

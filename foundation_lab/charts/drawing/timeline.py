@@ -13,8 +13,8 @@ import polars as pl
 
 from foundation_lab.charts.drawing.chart import Axis, RunTime
 from foundation_lab.charts.names import Names
-from foundation_lab.recording.dataframes import Backdrop, backdrop_of, unit_in
-from foundation_lab.recording.time_units import has_unknown_unit
+from foundation_lab.recording.frames.dataframes import Backdrop, backdrop_of, unit_in
+from foundation_lab.recording.frames.time_units import has_unknown_unit
 from foundation_lab.units.clock import Clock, clock_in
 from foundation_lab.units.formatting import SECOND
 

@@ -21,26 +21,26 @@ from foundation_lab.experiments.explain.problem import Problem, problem_named, p
 from foundation_lab.experiments.explain.replay import Watcher, needed_faults, rerun
 from foundation_lab.experiments.explain.result import Explanation
 from foundation_lab.experiments.explain.wording import lines_of
-from foundation_lab.experiments.models.function import FunctionSource
-from foundation_lab.experiments.models.source import (
+from foundation_lab.experiments.harness.models.function import FunctionSource
+from foundation_lab.experiments.harness.models.source import (
     ModelFunction,
     model_to_repeat,
     obstacle_to_unasked_rerun,
     where_it_ran,
     with_function,
 )
-from foundation_lab.experiments.rerun_progress import RerunProgress
-from foundation_lab.experiments.shrinking import BUDGET, Shrunk
+from foundation_lab.experiments.harness.rerun_progress import RerunProgress
+from foundation_lab.experiments.harness.shrinking import BUDGET, Shrunk
 from foundation_lab.prose import Note, code
 from foundation_lab.recording.difference import EARLIER_PAUSES, has_earlier_pauses
 from foundation_lab.recording.excerpt import whole_run
-from foundation_lab.recording.fault_spans import fault_spans
-from foundation_lab.recording.inputs import opened
-from foundation_lab.recording.origin import model_of
-from foundation_lab.recording.overview import fault_changes_text
+from foundation_lab.recording.faults.periods import fault_spans
+from foundation_lab.recording.inputs.opening import opened
+from foundation_lab.recording.manifest.schema import UNDECIDED
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.replay import records
-from foundation_lab.recording.schema import UNDECIDED
+from foundation_lab.recording.reprs import fault_changes_text
+from foundation_lab.recording.source_model import model_of
 from foundation_lab.telemetry.pattern import StoredName
 from foundation_lab.units.formatting import first_few
 
@@ -48,7 +48,7 @@ if TYPE_CHECKING:
     from collections.abc import Collection, Iterator, Sequence
 
     from foundation_lab.experiments.explain.history import Turn
-    from foundation_lab.recording.origin import Repeatable
+    from foundation_lab.recording.source_model import Repeatable
 
 _MOST_EVENTS: Final = 100_000
 """The events before a violation that are searched for its causes, which takes a few seconds."""

@@ -16,11 +16,11 @@ from typing import TYPE_CHECKING, Any, Final
 
 from pydantic_core import from_json
 
-from foundation_lab.experiments.arguments import noted
 from foundation_lab.experiments.explain.copies import FEW, Opaque, part_of
 from foundation_lab.experiments.explain.fates import key_of
 from foundation_lab.experiments.explain.history import SENT, Act, is_of_operation
 from foundation_lab.experiments.explain.state import ABSENT
+from foundation_lab.experiments.harness.arguments import noted
 from foundation_lab.telemetry.event import NAMESPACE
 
 if TYPE_CHECKING:

@@ -14,8 +14,8 @@ from foundation_lab.charts.shapes.intervals import Interval, Look, intervals
 from foundation_lab.documents.table import Column, Table
 from foundation_lab.experiments.explain.history import SENT
 from foundation_lab.prose import code
-from foundation_lab.recording.possible_results import MOST_NAMED, possible_text
 from foundation_lab.recording.replay import records
+from foundation_lab.recording.texts.possible_results import MOST_NAMED, possible_text
 from foundation_lab.telemetry.events.history import Invoked, Returned, Violated
 from foundation_lab.units.formatting import count_text, printable
 from foundation_lab.units.values import TEXT
@@ -23,7 +23,7 @@ from foundation_lab.units.values import TEXT
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Mapping, Sequence
 
-    from foundation_lab.analytics.traces.fault_rows import Strike
+    from foundation_lab.analytics.waterfalls.fault_rows import Strike
     from foundation_lab.charts.drawing.chart import Chart
     from foundation_lab.experiments.explain.problem import Problem
     from foundation_lab.recording.events import Events

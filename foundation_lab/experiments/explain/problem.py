@@ -5,10 +5,10 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, NamedTuple
 
 from foundation_lab.errors import UnknownName
-from foundation_lab.recording.schema import COUNTEREXAMPLE, UNDECIDED
+from foundation_lab.recording.manifest.schema import COUNTEREXAMPLE, UNDECIDED
 
 if TYPE_CHECKING:
-    from foundation_lab.recording.schema import Defect, Facts
+    from foundation_lab.recording.manifest.schema import Defect, Facts
 
 
 class Problem(NamedTuple):

@@ -13,10 +13,10 @@ from foundation_lab.experiments.explain.copies import Copy
 from foundation_lab.experiments.explain.history import CHANGE_OF_LIFE, Observed, Seen
 from foundation_lab.experiments.explain.problem import problems_in
 from foundation_lab.experiments.explain.state import State
-from foundation_lab.experiments.rerun_progress import RerunProgress
-from foundation_lab.experiments.shrinking import Shrunk, without_spare_faults
+from foundation_lab.experiments.harness.rerun_progress import RerunProgress
+from foundation_lab.experiments.harness.shrinking import Shrunk, without_spare_faults
 from foundation_lab.faults.injection import groups_of
-from foundation_lab.simulation.ending.finished_runs import free_finished_runs
+from foundation_lab.simulation.checks.finished_runs import free_finished_runs
 from foundation_lab.telemetry.events import fault as fault_events
 
 if TYPE_CHECKING:
@@ -26,8 +26,8 @@ if TYPE_CHECKING:
     from foundation_lab.agents.network.participant import Participant
     from foundation_lab.experiments.explain.problem import Problem
     from foundation_lab.faults import Fault
-    from foundation_lab.recording.origin import Repeatable
     from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.source_model import Repeatable
     from foundation_lab.simulation.engine import Simulation
     from foundation_lab.telemetry.record import Record
 

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final
 
 import polars as pl
 
-from foundation_lab.analytics.traces.fault_rows import Strike
+from foundation_lab.analytics.waterfalls.fault_rows import Strike
 from foundation_lab.charts.drawing.canvas import empty_chart, stacked
 from foundation_lab.charts.drawing.labels import short_labels
 from foundation_lab.charts.drawing.texts import shortened
@@ -16,14 +16,14 @@ from foundation_lab.documents.blocks import Figure, KeyFigure, Listing
 from foundation_lab.documents.card import Card
 from foundation_lab.documents.result import Result
 from foundation_lab.documents.table import Column, Table
-from foundation_lab.experiments.display import named
 from foundation_lab.experiments.explain.diagram import diagram_of
 from foundation_lab.experiments.explain.operations import frame_of
 from foundation_lab.experiments.fault_sweep.script import Script
+from foundation_lab.experiments.harness.context import named
 from foundation_lab.faults.injection import groups_of
 from foundation_lab.prose import code, plain, sentence
-from foundation_lab.recording.fault_names import noun_of_fault
-from foundation_lab.recording.schema import UNDECIDED
+from foundation_lab.recording.faults.names import noun_of_fault
+from foundation_lab.recording.manifest.schema import UNDECIDED
 from foundation_lab.units.formatting import (
     count_text,
     duration_text,
@@ -41,9 +41,9 @@ if TYPE_CHECKING:
     from foundation_lab.experiments.explain.operations import Conflict
     from foundation_lab.experiments.explain.problem import Problem
     from foundation_lab.experiments.explain.wording import Line
-    from foundation_lab.experiments.shrinking import Shrunk
+    from foundation_lab.experiments.harness.shrinking import Shrunk
     from foundation_lab.faults import Fault
-    from foundation_lab.recording.schema import Facts
+    from foundation_lab.recording.manifest.schema import Facts
 
 _COLUMNS: Final = {
     "time": pl.Float64,

@@ -5,7 +5,7 @@ from __future__ import annotations
 from math import inf
 from typing import TYPE_CHECKING, Final
 
-from foundation_lab.analytics.traces.fault_rows import Strike
+from foundation_lab.analytics.waterfalls.fault_rows import Strike
 from foundation_lab.experiments.explain.history import Act
 from foundation_lab.telemetry.events import fault as fault_events
 

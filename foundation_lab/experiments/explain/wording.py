@@ -10,13 +10,13 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from pydantic_core import from_json
 
-from foundation_lab.analytics.traces.fault_rows import Strike
-from foundation_lab.experiments.arguments import inner_name, noted, secrets_in
+from foundation_lab.analytics.waterfalls.fault_rows import Strike
 from foundation_lab.experiments.explain.fates import key_of
 from foundation_lab.experiments.explain.history import Act, Entry
 from foundation_lab.experiments.explain.operations import Operation
 from foundation_lab.experiments.explain.state import ABSENT, Change
-from foundation_lab.recording.possible_results import possible_text
+from foundation_lab.experiments.harness.arguments import inner_name, noted, secrets_in
+from foundation_lab.recording.texts.possible_results import possible_text
 from foundation_lab.telemetry.event import NAMESPACE
 from foundation_lab.telemetry.events.history import Invoked, OperationFields, Violated
 from foundation_lab.telemetry.masking import without_known

@@ -10,7 +10,6 @@ from typing import TYPE_CHECKING, Any, Final, cast, overload
 from foundation_lab._interface.interrupts import heeding_interrupts
 from foundation_lab._interface.suggestions import explains_options
 from foundation_lab.errors import ignoring_warnings
-from foundation_lab.experiments.experiment import Experiment, next_seeds
 from foundation_lab.experiments.fault_sweep.cells import (
     STANDARD,
     Cell,
@@ -39,11 +38,12 @@ from foundation_lab.experiments.fault_sweep.schedules.search import ScheduleSear
 from foundation_lab.experiments.fault_sweep.script import Name
 from foundation_lab.experiments.fault_sweep.search import DEFECT, TOLERATED, VERDICTS, Finding
 from foundation_lab.experiments.fault_sweep.session import Session
-from foundation_lab.experiments.models.function import FunctionSource
-from foundation_lab.experiments.models.parameters import changes_in
-from foundation_lab.experiments.models.source import has_parameter_for_faults, with_faults
-from foundation_lab.experiments.settings import VARIANT, listed, require_few_enough
-from foundation_lab.experiments.sweep import checked_seeds
+from foundation_lab.experiments.harness.models.function import FunctionSource
+from foundation_lab.experiments.harness.models.parameters import changes_in
+from foundation_lab.experiments.harness.models.source import has_parameter_for_faults, with_faults
+from foundation_lab.experiments.harness.settings import VARIANT, listed, require_few_enough
+from foundation_lab.experiments.sweep.api import checked_seeds
+from foundation_lab.experiments.sweep.experiment import Experiment, next_seeds
 from foundation_lab.faults import Crash
 from foundation_lab.faults.outside import listed_faults
 from foundation_lab.units.formatting import count_text, printable
@@ -53,8 +53,8 @@ if TYPE_CHECKING:
     from collections.abc import Collection, Iterable, Mapping, Sequence
     from datetime import timedelta
 
-    from foundation_lab.experiments.models.source import Runnable, Source
-    from foundation_lab.experiments.settings import Overrides
+    from foundation_lab.experiments.harness.models.source import Runnable, Source
+    from foundation_lab.experiments.harness.settings import Overrides
     from foundation_lab.faults.outside import Faults
     from foundation_lab.recording.objectives.declaring import Limits
     from foundation_lab.simulation.engine import Simulation

@@ -5,9 +5,9 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
-from foundation_lab.analytics.run_figures.metrics import metric_named
-from foundation_lab.experiments.cautions.failed_runs import on_implausible_runs
+from foundation_lab.analytics.run_metrics.metrics import metric_named
 from foundation_lab.experiments.fault_sweep.trial import defects_in
+from foundation_lab.experiments.sweep.cautions.failed_runs import on_implausible_runs
 from foundation_lab.prose import Note, code
 from foundation_lab.recording.objectives import names
 from foundation_lab.units.formatting import first_few, printable, share_text
@@ -15,8 +15,8 @@ from foundation_lab.units.formatting import first_few, printable, share_text
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
-    from foundation_lab.analytics.judging.limits import Limit
-    from foundation_lab.analytics.run_figures.outcome import Outcome
+    from foundation_lab.analytics.run_metrics.outcome import Outcome
+    from foundation_lab.analytics.verdicts.limits import Limit
     from foundation_lab.experiments.fault_sweep.criteria import Criteria
     from foundation_lab.experiments.fault_sweep.trial import Trial
 

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from foundation_lab.faults import CacheFlush, ClockSkew, Crash, LoadStep, Partition, Pause, SlowDown
 from foundation_lab.faults.injection import groups_of, schedule_faults
 from foundation_lab.faults.targets import names_for, targets_for, targets_named
-from foundation_lab.recording.fault_names import sides_text
+from foundation_lab.recording.faults.names import sides_text
 from foundation_lab.units.instants import reached
 from foundation_lab.units.quantities import seconds
 

@@ -12,24 +12,24 @@ from typing import TYPE_CHECKING, Final, TypeAlias
 
 import msgspec
 
-from foundation_lab.analytics.judging.each_client import limits_for_each, same_limit_on
-from foundation_lab.analytics.judging.judge import judge_runs, with_metrics
-from foundation_lab.analytics.judging.limits import Limit, for_each_value
-from foundation_lab.analytics.judging.lost_work import (
+from foundation_lab.analytics.objectives.judge import TOO_LONG
+from foundation_lab.analytics.run_metrics.outcome import LATENCY
+from foundation_lab.analytics.verdicts.each_client import limits_for_each, same_limit_on
+from foundation_lab.analytics.verdicts.judge import judge_runs, with_metrics
+from foundation_lab.analytics.verdicts.limits import Limit, for_each_value
+from foundation_lab.analytics.verdicts.lost_work import (
     Gap,
     declared_limits,
     limits_in,
 )
-from foundation_lab.analytics.objectives.judge import TOO_LONG
-from foundation_lab.analytics.run_figures.outcome import LATENCY
 from foundation_lab.errors import UnknownName
-from foundation_lab.experiments.cautions.failed_runs import on_estimates
 from foundation_lab.experiments.fault_sweep.trial import Trial, defects_in, open_rules_in
+from foundation_lab.experiments.sweep.cautions.failed_runs import on_estimates
 from foundation_lab.prose import Note, code
+from foundation_lab.recording.manifest.schema import UNAWAITED_TASK
 from foundation_lab.recording.objectives import names
 from foundation_lab.recording.objectives.declaring import Objective
 from foundation_lab.recording.objectives.parts import is_for_each
-from foundation_lab.recording.schema import UNAWAITED_TASK
 from foundation_lab.recording.work.kinds import AGENT_MESSAGES, MESSAGES, OPERATIONS, SESSIONS
 from foundation_lab.telemetry.events import agent, fault, service, supervisor, workload
 from foundation_lab.units.formatting import share_text
@@ -38,7 +38,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Mapping, Sequence
 
     from foundation_lab.analytics.objectives.verdicts import Verdict
-    from foundation_lab.analytics.run_figures.outcome import Outcome
+    from foundation_lab.analytics.run_metrics.outcome import Outcome
 
 _ByPeriod: TypeAlias = dict[str, list[float | None]]
 

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, NamedTuple, TypeVar
 from foundation_lab.documents import text
 from foundation_lab.documents.blocks import Listing, Paragraph, Section
 from foundation_lab.documents.result import Result
-from foundation_lab.experiments.display import figure_of
+from foundation_lab.experiments.harness.context import figure_of
 from foundation_lab.recording.in_code import code_for_rerun
 from foundation_lab.units.formatting import count_text
 

@@ -13,16 +13,16 @@ from typing import TYPE_CHECKING, Final
 from foundation_lab.errors import ignoring_warnings
 from foundation_lab.experiments.fault_sweep.schedules.attempt import replayed
 from foundation_lab.experiments.fault_sweep.script import RANDOM
-from foundation_lab.experiments.models.function import FunctionModel
-from foundation_lab.experiments.reuse.fingerprint import fingerprint, package_of
-from foundation_lab.experiments.running.elsewhere import with_hash_seed
-from foundation_lab.experiments.running.process import chosen_hash_seed
+from foundation_lab.experiments.harness.executors.elsewhere import with_hash_seed
+from foundation_lab.experiments.harness.executors.process import chosen_hash_seed
+from foundation_lab.experiments.harness.models.function import FunctionModel
+from foundation_lab.experiments.harness.run_cache.fingerprint import fingerprint, package_of
 from foundation_lab.prose import Note
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from foundation_lab.analytics.run_figures.outcome import Outcome
+    from foundation_lab.analytics.run_metrics.outcome import Outcome
     from foundation_lab.experiments.fault_sweep.runner import Models
     from foundation_lab.experiments.fault_sweep.search import Probe
 

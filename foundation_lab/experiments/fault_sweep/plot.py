@@ -18,10 +18,10 @@ from foundation_lab.charts.drawing.timeline import Timeline
 from foundation_lab.charts.palette import GREY, ORANGE, PURPLE, RED, colours_of, translucent
 from foundation_lab.charts.shapes.lanes import lanes
 from foundation_lab.charts.shapes.scale import first
-from foundation_lab.experiments.display import marked_if_partial, named
 from foundation_lab.experiments.fault_sweep import wording
 from foundation_lab.experiments.fault_sweep.cells import own_length, place_of
 from foundation_lab.experiments.fault_sweep.search import DEFECT, DOWN, MISSED, TOLERATED, UNDECIDED
+from foundation_lab.experiments.harness.context import marked_if_partial, named
 from foundation_lab.prose import plain
 from foundation_lab.units.clock import Clock
 from foundation_lab.units.formatting import duration_text

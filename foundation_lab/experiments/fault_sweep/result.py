@@ -9,10 +9,10 @@ from typing import TYPE_CHECKING, Final
 import polars as pl
 
 from foundation_lab.documents.frames import with_units
-from foundation_lab.experiments.display import named
 from foundation_lab.experiments.fault_sweep import wording
 from foundation_lab.experiments.fault_sweep.findings import Lead, WithFindings, row_of
 from foundation_lab.experiments.fault_sweep.search import TOLERATED
+from foundation_lab.experiments.harness.context import named
 from foundation_lab.units.values import SECONDS
 
 if TYPE_CHECKING:

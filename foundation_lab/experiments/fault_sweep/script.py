@@ -19,7 +19,7 @@ import msgspec
 
 from foundation_lab.distributions.from_scipy import is_scipy
 from foundation_lab.errors import SimulationFailed
-from foundation_lab.experiments.arguments import scalar, secrets_in
+from foundation_lab.experiments.harness.arguments import scalar, secrets_in
 from foundation_lab.faults import Fault
 from foundation_lab.faults.as_code import argument_code, arguments_of
 from foundation_lab.faults.fault import SCHEDULE

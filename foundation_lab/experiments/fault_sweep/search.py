@@ -37,7 +37,7 @@ from foundation_lab.experiments.fault_sweep.trial import misses_beyond
 from foundation_lab.prose import Note
 
 if TYPE_CHECKING:
-    from foundation_lab.analytics.judging.limits import Limit
+    from foundation_lab.analytics.verdicts.limits import Limit
     from foundation_lab.experiments.fault_sweep.cells import Cell
     from foundation_lab.experiments.fault_sweep.criteria import Criteria
     from foundation_lab.experiments.fault_sweep.trial import Trial

@@ -6,15 +6,15 @@ from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Final
 
-from foundation_lab.analytics.judging.limits import limits_of
-from foundation_lab.analytics.run_figures.metrics import metric_named
-from foundation_lab.experiments.display import context_of
+from foundation_lab.analytics.run_metrics.metrics import metric_named
+from foundation_lab.analytics.verdicts.limits import limits_of
 from foundation_lab.experiments.fault_sweep import baseline
 from foundation_lab.experiments.fault_sweep.criteria import Criteria
 from foundation_lab.experiments.fault_sweep.hash_seeds import DEPENDS_ON_HASHES, needed_hash_seed
 from foundation_lab.experiments.fault_sweep.meter import Meter
 from foundation_lab.experiments.fault_sweep.runner import Runner
 from foundation_lab.experiments.fault_sweep.search import Probe
+from foundation_lab.experiments.harness.context import context_of
 from foundation_lab.output.progress import Progress
 from foundation_lab.telemetry.events import fault as fault_events
 from foundation_lab.units.formatting import count_text, first_few
@@ -22,13 +22,13 @@ from foundation_lab.units.formatting import count_text, first_few
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
-    from foundation_lab.analytics.judging.limits import Limit
-    from foundation_lab.analytics.run_figures.outcome import Outcome
+    from foundation_lab.analytics.run_metrics.outcome import Outcome
+    from foundation_lab.analytics.verdicts.limits import Limit
     from foundation_lab.documents.blocks import Context
-    from foundation_lab.experiments.experiment import Experiment
     from foundation_lab.experiments.fault_sweep.regression import GateCall
     from foundation_lab.experiments.fault_sweep.runner import Models
-    from foundation_lab.experiments.results import Runs
+    from foundation_lab.experiments.sweep.experiment import Experiment
+    from foundation_lab.experiments.sweep.results import Runs
     from foundation_lab.recording.objectives.declaring import Limits
 
 _MOST_LIMITS: Final = 6

@@ -9,10 +9,10 @@ from typing import TYPE_CHECKING, Final
 from foundation_lab.recording.objectives import names
 
 if TYPE_CHECKING:
-    from foundation_lab.analytics.judging.limits import Limit
-    from foundation_lab.analytics.judging.lost_work import Gap
-    from foundation_lab.analytics.run_figures.outcome import Outcome
-    from foundation_lab.recording.schema import Defect
+    from foundation_lab.analytics.run_metrics.outcome import Outcome
+    from foundation_lab.analytics.verdicts.limits import Limit
+    from foundation_lab.analytics.verdicts.lost_work import Gap
+    from foundation_lab.recording.manifest.schema import Defect
 
 _OF_THE_END: Final = ("in_flight", "still_waiting", "items_left")
 """These metrics describe the end of a run, so they show a recovery without any period."""

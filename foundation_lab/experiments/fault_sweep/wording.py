@@ -23,7 +23,7 @@ from foundation_lab.experiments.fault_sweep.search import (
 from foundation_lab.faults.as_code import arguments_of
 from foundation_lab.faults.fault import SCHEDULE
 from foundation_lab.prose import Note, code, plain, sentence, statement_of
-from foundation_lab.recording.fault_names import name_faults, noun_of_fault
+from foundation_lab.recording.faults.names import name_faults, noun_of_fault
 from foundation_lab.recording.objectives import names
 from foundation_lab.recording.texts.secrets import without_secrets
 from foundation_lab.units.formatting import count_text, duration_text, first_few

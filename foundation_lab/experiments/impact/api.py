@@ -10,7 +10,6 @@ from typing import Any, Final, cast
 
 from foundation_lab._interface.interrupts import heeding_interrupts
 from foundation_lab._interface.suggestions import explains_keywords
-from foundation_lab.analytics.explore.query import as_names
 from foundation_lab.analytics.fault_effects.counterfactual import (
     Counterfactual,
     FaultEffects,
@@ -20,7 +19,15 @@ from foundation_lab.analytics.fault_effects.episodes import Episode
 from foundation_lab.analytics.objectives.error_budget import splits_of
 from foundation_lab.analytics.objectives.verdicts import label_of
 from foundation_lab.analytics.streams.marking import USUAL, Thresholds
+from foundation_lab.analytics.toolkit.query import as_names
 from foundation_lab.errors import DoubtfulUserWarning, warn
+from foundation_lab.experiments.harness.models.source import (
+    ModelFunction,
+    source_of,
+    warn_if_redefined,
+    with_function,
+)
+from foundation_lab.experiments.harness.rerun_progress import RerunProgress
 from foundation_lab.experiments.impact.counterfactuals import (
     counterfactual_without,
     is_remembered,
@@ -29,16 +36,9 @@ from foundation_lab.experiments.impact.counterfactuals import (
 )
 from foundation_lab.experiments.impact.result import Effect, Impact
 from foundation_lab.experiments.impact.violations import violations_of
-from foundation_lab.experiments.models.source import (
-    ModelFunction,
-    source_of,
-    warn_if_redefined,
-    with_function,
-)
-from foundation_lab.experiments.rerun_progress import RerunProgress
 from foundation_lab.output.reservation import expanded, whole_or_interrupted
 from foundation_lab.prose import plain
-from foundation_lab.recording.inputs import opened
+from foundation_lab.recording.inputs.opening import opened
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.work.kinds import DERIVED, work_named
 from foundation_lab.scenario.inline import is_inline

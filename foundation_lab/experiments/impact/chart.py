@@ -24,7 +24,7 @@ from foundation_lab.units.values import NUMBER, PER_SECOND, SECONDS
 
 if TYPE_CHECKING:
     from foundation_lab.analytics.fault_effects.episodes import Effect
-    from foundation_lab.analytics.named_series.grid import Grid
+    from foundation_lab.analytics.series.grid import Grid
     from foundation_lab.charts.drawing.chart import Chart
     from foundation_lab.experiments.impact.result import Impact
     from foundation_lab.measures.items import Items

@@ -9,10 +9,10 @@ from __future__ import annotations
 from collections import defaultdict
 from typing import TYPE_CHECKING, Final
 
-from foundation_lab.analytics.explore.wording.phrases import column_label
 from foundation_lab.analytics.fault_effects.fault_table import without_copies
 from foundation_lab.analytics.objectives.verdicts import label_of
 from foundation_lab.analytics.streams.end_to_end import is_derived
+from foundation_lab.analytics.toolkit.wording.phrases import column_label
 from foundation_lab.documents.blocks import KeyFigure
 from foundation_lab.documents.cells import movement
 from foundation_lab.experiments.impact.ranking import leading_metric

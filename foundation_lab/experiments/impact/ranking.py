@@ -1,16 +1,16 @@
 """Chooses the row and the metric for the headline of the fault table.
 
 A row that explains a missed objective comes first. Otherwise, the rows are ranked as the changes of
-a comparison are, by `analytics.changes.ranking`. The table itself is ordered by relative change, so
-a cache hit that takes 40 times as long may precede 24 lost messages.
+a comparison are, by `analytics.comparisons.ranking`. The table itself is ordered by relative
+change, so a cache hit that takes 40 times as long may precede 24 lost messages.
 """
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from foundation_lab.analytics.changes.changed_metrics import Move, Row
-from foundation_lab.analytics.changes.ranking import (
+from foundation_lab.analytics.comparisons.changed_metrics import Move, Row
+from foundation_lab.analytics.comparisons.ranking import (
     Concern,
     before_their_queues,
     concern_of,
@@ -22,7 +22,7 @@ from foundation_lab.analytics.objectives.verdicts import objectives
 from foundation_lab.analytics.streams.end_to_end import is_derived
 from foundation_lab.recording.objectives import names
 from foundation_lab.recording.objectives.declaring import OF_JOURNEYS
-from foundation_lab.recording.selections import split_selection
+from foundation_lab.recording.objectives.selections import split_selection
 from foundation_lab.recording.work.kinds import end_to_end_name, work_of
 
 if TYPE_CHECKING:

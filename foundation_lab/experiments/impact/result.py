@@ -15,10 +15,10 @@ from foundation_lab.analytics.fault_effects.fault_table import (
     fault_rows,
     with_recovery_of,
 )
-from foundation_lab.analytics.judging.run_verdicts import budget_table
 from foundation_lab.analytics.objectives.error_budget import Split
 from foundation_lab.analytics.objectives.verdicts import Verdict
-from foundation_lab.analytics.run_tables.frames import frame_of_table
+from foundation_lab.analytics.summaries.frames import frame_of_table
+from foundation_lab.analytics.verdicts.run_verdicts import budget_table
 from foundation_lab.documents.blocks import Figure
 from foundation_lab.documents.card import Card
 from foundation_lab.documents.result import Result
@@ -37,12 +37,12 @@ from foundation_lab.experiments.impact.violations import (
     with_violations,
 )
 from foundation_lab.experiments.impact.wording import on_new_miss
-from foundation_lab.recording.advisories import advisories_on
 from foundation_lab.recording.failures.cautions import cautions_on_failures
-from foundation_lab.recording.fault_names import fault_labels
-from foundation_lab.recording.overview import cautions_on_run
+from foundation_lab.recording.faults.names import fault_labels
+from foundation_lab.recording.frames.time_units import formatter_of
+from foundation_lab.recording.missing_data.advisories import advisories_on
 from foundation_lab.recording.recording import Recording
-from foundation_lab.recording.time_units import formatter_of
+from foundation_lab.recording.reprs import cautions_on_run
 from foundation_lab.recording.work.estimates import advice_on
 
 if TYPE_CHECKING:

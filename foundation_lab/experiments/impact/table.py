@@ -10,12 +10,12 @@ from typing import TYPE_CHECKING, Any, Final
 
 import polars as pl
 
-from foundation_lab.analytics.changes.wording import on_ignored_failures
-from foundation_lab.analytics.explore.wording.phrases import column_label
-from foundation_lab.analytics.explore.wording.unfinished import Leftover, on_cut_off_work
+from foundation_lab.analytics.comparisons.wording import on_ignored_failures
 from foundation_lab.analytics.fault_effects.fault_table import new_streams, without_copies
 from foundation_lab.analytics.fault_effects.ignored_failures import clearly_more, failed_calls
 from foundation_lab.analytics.run_names import context_of
+from foundation_lab.analytics.toolkit.wording.phrases import column_label
+from foundation_lab.analytics.toolkit.wording.unfinished import Leftover, on_cut_off_work
 from foundation_lab.documents.card import Card
 from foundation_lab.documents.cells import Change, Strong
 from foundation_lab.documents.table import Column, Table
@@ -30,8 +30,8 @@ from foundation_lab.measures.open_figures import (
     without_open,
 )
 from foundation_lab.prose import plain, sentence
-from foundation_lab.recording.dataframes import actions_of
-from foundation_lab.recording.time_units import formatter_of
+from foundation_lab.recording.frames.dataframes import actions_of
+from foundation_lab.recording.frames.time_units import formatter_of
 from foundation_lab.units.formatting import count_text
 from foundation_lab.units.values import COUNT, TEXT, TIME, Formatter
 

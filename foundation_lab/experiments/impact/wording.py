@@ -5,23 +5,23 @@ from __future__ import annotations
 from collections import Counter
 from typing import TYPE_CHECKING, Final
 
-from foundation_lab.analytics.explore.wording.phrases import (
-    LATENCY_EXCLUDES_FAILURES,
-    metric_name,
-    moved,
-)
 from foundation_lab.analytics.fault_effects.episodes import overlapping
 from foundation_lab.analytics.fault_effects.reactions import FALLBACKS, OPENINGS
 from foundation_lab.analytics.objectives.verdicts import label_of
 from foundation_lab.analytics.streams.end_to_end import is_derived
+from foundation_lab.analytics.toolkit.wording.phrases import (
+    LATENCY_EXCLUDES_FAILURES,
+    metric_name,
+    moved,
+)
 from foundation_lab.charts.drawing.texts import LONGEST_NAME, start_of
 from foundation_lab.documents.cells import Remarked, Strong
 from foundation_lab.experiments.impact.ranking import leading_metric
 from foundation_lab.measures.metrics import UNITS
 from foundation_lab.measures.open_figures import bounds_of
 from foundation_lab.prose import code, sentence
-from foundation_lab.recording.fault_names import name_faults
-from foundation_lab.recording.selections import split_selection
+from foundation_lab.recording.faults.names import name_faults
+from foundation_lab.recording.objectives.selections import split_selection
 from foundation_lab.recording.work.kinds import KINDS
 from foundation_lab.telemetry.fault_kinds import traits_of
 from foundation_lab.units.formatting import count_text, first_few, plural

@@ -9,9 +9,9 @@ import polars as pl
 
 from foundation_lab.formats.non_requests import IN_FLIGHT
 from foundation_lab.formats.schema import CALL, LOG, MODEL_CALL, REQUEST, SAMPLE
-from foundation_lab.recording.schema import FAILED_CALLS
+from foundation_lab.recording.manifest.schema import FAILED_CALLS
+from foundation_lab.recording.missing_data.unknown_outcomes import have_failed
 from foundation_lab.recording.traces.agents import KINDS
-from foundation_lab.recording.unknown_outcomes import have_failed
 from foundation_lab.recording.work import checks
 from foundation_lab.units.formatting import count_text, duration_text, first_few, share_text
 

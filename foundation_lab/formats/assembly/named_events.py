@@ -8,7 +8,7 @@ from typing import Any, Final
 import msgspec
 import polars as pl
 
-from foundation_lab.recording.schema import TableFacts
+from foundation_lab.recording.manifest.schema import TableFacts
 from foundation_lab.recording.storage.dtypes import KINDS
 from foundation_lab.recording.storage.large_integers import NumericField
 from foundation_lab.recording.traces.attributes import MAX_COLUMNS

@@ -20,12 +20,12 @@ from foundation_lab.formats.non_requests import IN_FLIGHT, without_outdated
 from foundation_lab.formats.sampling import sample_rate, stated_rates
 from foundation_lab.formats.schema import CALL, LOG, MODEL_CALL, REQUEST, SAMPLE
 from foundation_lab.formats.selection import TimesAreDates
-from foundation_lab.recording.clock_outliers import clock_outliers_of
+from foundation_lab.recording.calls.clock_outliers import clock_outliers_of
+from foundation_lab.recording.manifest.schema import DOES_NOT_FIT, Facts, TableFacts
+from foundation_lab.recording.missing_data.unknown_outcomes import HAS_FAILED
 from foundation_lab.recording.recording import Recording
-from foundation_lab.recording.schema import DOES_NOT_FIT, Facts, TableFacts
 from foundation_lab.recording.storage.dtypes import SPINE
 from foundation_lab.recording.storage.parts import FramePart, Part
-from foundation_lab.recording.unknown_outcomes import HAS_FAILED
 from foundation_lab.recording.work import checks
 from foundation_lab.units.clock import iso
 

@@ -18,8 +18,8 @@ from foundation_lab.formats.assembly.recordings import Tally, described, origin_
 from foundation_lab.formats.contents import Contents
 from foundation_lab.formats.samples.joining import joined
 from foundation_lab.formats.schema import SAMPLE
+from foundation_lab.recording.manifest.schema import STAMPS, TableFacts
 from foundation_lab.recording.recording import Recording
-from foundation_lab.recording.schema import STAMPS, TableFacts
 from foundation_lab.recording.storage.dtypes import SPINE
 from foundation_lab.recording.storage.parts import stamped
 

@@ -21,8 +21,8 @@ from foundation_lab.formats.tabular.call_tables import (
     texts_of,
     without_gaps,
 )
+from foundation_lab.recording.manifest.schema import SUMMARY_ROWS
 from foundation_lab.recording.metrics.prometheus_names import label_name
-from foundation_lab.recording.schema import SUMMARY_ROWS
 from foundation_lab.recording.texts.secrets import without_secrets
 from foundation_lab.tables.headings import DATES, words
 from foundation_lab.tables.roles.columns import TIMES, choose, find, letters, percentile_columns

@@ -12,7 +12,7 @@ from foundation_lab.units.clock import date_time, latest, nanoseconds
 from foundation_lab.units.quantities import seconds
 
 if TYPE_CHECKING:
-    from foundation_lab.telemetry.metrics.notation import Duration
+    from foundation_lab.telemetry.promql.notation import Duration
     from foundation_lab.units.clock import Moment
 
 _LONGEST: Final = 5 * 365 * 86_400

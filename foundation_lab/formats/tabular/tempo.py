@@ -11,7 +11,7 @@ from typing import Final
 
 import polars as pl
 
-from foundation_lab.recording.schema import NO_STATUSES
+from foundation_lab.recording.manifest.schema import NO_STATUSES
 from foundation_lab.tables.objects import read_mapping
 
 DURATION: Final = "durationMs"

@@ -15,7 +15,7 @@ import polars as pl
 from foundation_lab.analytics.analyses.anomalies.unusual_periods import periods_of_calls
 from foundation_lab.investigation.search import signals
 from foundation_lab.investigation.search.episodes import Episode
-from foundation_lab.recording.calls import incoming_among
+from foundation_lab.recording.calls.table import incoming_among
 
 
 def find_anomalies(requests: pl.DataFrame, calls: pl.DataFrame) -> list[Episode]:

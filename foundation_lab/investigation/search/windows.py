@@ -23,7 +23,7 @@ from foundation_lab.investigation.search import signals
 from foundation_lab.investigation.search.signals import Series, Signal
 from foundation_lab.investigation.shapes import ENDPOINT
 from foundation_lab.investigation.traces import IS_WAIT
-from foundation_lab.recording.unknown_outcomes import HAS_FAILED
+from foundation_lab.recording.missing_data.unknown_outcomes import HAS_FAILED
 
 WINDOWS = 4320
 """Twenty seconds each for a day, so that an outage of a minute fills two of them."""

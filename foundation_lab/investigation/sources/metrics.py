@@ -15,7 +15,7 @@ from typing import Any, Final, NamedTuple
 
 import polars as pl
 
-from foundation_lab.analytics.named_series.counters import SERIES, levels
+from foundation_lab.analytics.series.counters import SERIES, levels
 from foundation_lab.investigation.clues import (
     HINT,
     NOTABLE,
@@ -40,7 +40,7 @@ from foundation_lab.investigation.sources.owners import (
     shared_labels,
 )
 from foundation_lab.recording.events import Events
-from foundation_lab.recording.schema import SAMPLE, Facts
+from foundation_lab.recording.manifest.schema import SAMPLE, Facts
 from foundation_lab.recording.texts.redaction import HIDDEN, is_shown_of_metric
 from foundation_lab.recording.texts.secrets import without_secrets
 

@@ -10,17 +10,17 @@ from typing import Final, NamedTuple
 import numpy as np
 import polars as pl
 
-from foundation_lab.analytics.changes.comparison import changes_between
-from foundation_lab.analytics.changes.redaction import without_values
-from foundation_lab.analytics.changes.result import Change
-from foundation_lab.analytics.changes.search import least_change
+from foundation_lab.analytics.comparisons.comparison import changes_between
+from foundation_lab.analytics.comparisons.redaction import without_values
+from foundation_lab.analytics.comparisons.result import Change
+from foundation_lab.analytics.comparisons.search import least_change
 from foundation_lab.investigation.clues import HINT, USUAL, Clue, below
 from foundation_lab.investigation.period import Period
 from foundation_lab.investigation.z_scores import least_score
 from foundation_lab.recording.events import Events
+from foundation_lab.recording.missing_data.unknown_outcomes import HAS_FAILED
 from foundation_lab.recording.texts.redaction import is_shown
 from foundation_lab.recording.traces.attribute_names import without_copies
-from foundation_lab.recording.unknown_outcomes import HAS_FAILED
 
 _PARTS: Final = 10
 """The number of parts in which the rate is measured, in a period and in as long a time before."""

@@ -19,12 +19,12 @@ from foundation_lab.errors import warn_without_failing
 from foundation_lab.lab.application.model_snapshots import ModelSnapshots
 from foundation_lab.lab.application.termination import emitters_paused, saved_on_sigterm
 from foundation_lab.output.ownership import APPLICATION_FOLDER, RUN_FOLDER
+from foundation_lab.recording.manifest.schema import INCOMPLETE
 from foundation_lab.recording.recording import Recording
-from foundation_lab.recording.schema import INCOMPLETE
 from foundation_lab.recording.storage.checkpoints import CheckpointFolder
 from foundation_lab.recording.storage.forks import require_threads
-from foundation_lab.simulation.patching.originals import acquire_really, new_lock, start_thread
-from foundation_lab.simulation.simpy_models.run import NotRecorded
+from foundation_lab.simulation.simpy_recording.run import NotRecorded
+from foundation_lab.telemetry.real_threads import acquire_really, new_lock, start_thread
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -32,7 +32,7 @@ if TYPE_CHECKING:
     from types import FrameType
 
     from foundation_lab.lab.application.run import ApplicationRun
-    from foundation_lab.simulation.simpy_models.run import Run
+    from foundation_lab.simulation.simpy_recording.run import Run
 
 INTERVAL: Final = 1.0
 """Real seconds between the end of one checkpoint and the start of the next."""

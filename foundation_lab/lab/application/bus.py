@@ -5,13 +5,13 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from foundation_lab.errors import warn_without_failing
-from foundation_lab.simulation.patching.originals import CLOCKS
-from foundation_lab.simulation.simpy_models.block import is_in_a_plain_model
-from foundation_lab.simulation.simpy_models.model_bus import is_cleaning_up
-from foundation_lab.simulation.simpy_models.run import NotRecorded
+from foundation_lab.simulation.simpy_recording.block import is_in_a_plain_model
+from foundation_lab.simulation.simpy_recording.model_bus import is_cleaning_up
+from foundation_lab.simulation.simpy_recording.run import NotRecorded
 from foundation_lab.telemetry.application.listeners import EMITTING, REAL_TIME_BUSES, receiver
 from foundation_lab.telemetry.application.ownership import Scope, scopes
 from foundation_lab.telemetry.application.real_time_bus import RealTimeBus
+from foundation_lab.virtual_runtime.patching.originals import CLOCKS
 
 if TYPE_CHECKING:
     from collections.abc import Callable

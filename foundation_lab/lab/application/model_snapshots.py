@@ -12,20 +12,23 @@ from typing import TYPE_CHECKING, Any, Final
 from msgspec.structs import replace
 
 from foundation_lab.recording.recording import Recording
-from foundation_lab.simulation.patching.originals import CLOCKS, running_thread
 from foundation_lab.telemetry.application.listeners import EMITTING
+from foundation_lab.virtual_runtime.patching.originals import CLOCKS, running_thread
 
 if TYPE_CHECKING:
     from types import FrameType
 
-    from foundation_lab.simulation.simpy_models.run import Run
+    from foundation_lab.simulation.simpy_recording.run import Run
 
 SPACING: Final = 10
 """Unrequested snapshots are this many times their duration apart, so they cost at most 10%."""
 
 _RECORDING_CODE: Final = (
     *("foundation_lab.recording.", "foundation_lab.telemetry.bus", "simpy.resources."),
-    *("foundation_lab.simulation.watching.", "foundation_lab.simulation.simpy_models.run"),
+    *(
+        "foundation_lab.simulation.resources.watching.",
+        "foundation_lab.simulation.simpy_recording.run",
+    ),
 )
 """Modules during whose calls a model's events and facts may disagree."""
 

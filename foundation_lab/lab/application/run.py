@@ -12,9 +12,9 @@ from foundation_lab.errors import DoubtfulRuntimeWarning, warn, warn_without_fai
 from foundation_lab.lab.application.bus import ApplicationBus, simulation_that_keeps_time
 from foundation_lab.lab.application.recorder import ApplicationRecorder
 from foundation_lab.lab.application.sampling import ApplicationObservation
-from foundation_lab.recording.lost_data import cautions_on
-from foundation_lab.recording.schema import Facts
-from foundation_lab.simulation.simpy_models.run import NotRecorded
+from foundation_lab.recording.manifest.schema import Facts
+from foundation_lab.recording.missing_data.lost_data import cautions_on
+from foundation_lab.simulation.simpy_recording.run import NotRecorded
 from foundation_lab.telemetry.application.listeners import REAL_TIME_BUSES
 from foundation_lab.telemetry.event import REVISION
 from foundation_lab.telemetry.events.simpy import is_simpy_model

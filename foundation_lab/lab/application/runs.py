@@ -7,10 +7,10 @@ from typing import TYPE_CHECKING, Any
 
 from foundation_lab.errors import warn_without_failing
 from foundation_lab.lab.application.run import ApplicationRun
+from foundation_lab.recording.manifest.schema import Facts
 from foundation_lab.recording.recorder import Recorder
-from foundation_lab.recording.schema import Facts
-from foundation_lab.simulation.simpy_models.block import Recordings, recorded_in
-from foundation_lab.simulation.simpy_models.run import NotRecorded
+from foundation_lab.simulation.simpy_recording.block import Recordings, recorded_in
+from foundation_lab.simulation.simpy_recording.run import NotRecorded
 from foundation_lab.units.quantities import PositiveSeconds, converts_arguments
 
 if TYPE_CHECKING:
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from foundation_lab.lab.application.autosave import Autosave
     from foundation_lab.recording.metrics.service import TelemetryService
     from foundation_lab.recording.recording import Recording
-    from foundation_lab.simulation.simpy_models.run import Run
+    from foundation_lab.simulation.simpy_recording.run import Run
     from foundation_lab.telemetry.bus import Telemetry
     from foundation_lab.telemetry.metrics.metric import Metric
     from foundation_lab.units.model_time import TimeUnit

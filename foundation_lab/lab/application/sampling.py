@@ -5,7 +5,7 @@ from __future__ import annotations
 import threading
 from typing import TYPE_CHECKING, Any
 
-from foundation_lab.simulation.observation import Observation
+from foundation_lab.simulation.application_telemetry import Observation
 from foundation_lab.telemetry.application.real_time_bus import RealTimeBus
 from foundation_lab.units.instants import window_number
 

@@ -17,7 +17,7 @@ import polars as pl
 
 from foundation_lab.recording.traces.requests import NANO
 from foundation_lab.recording.traces.trees import rows_of
-from foundation_lab.scenario.schema.coarse_times import coarse_tick, random_nanoseconds
+from foundation_lab.scenario.sections.base.coarse_times import coarse_tick, random_nanoseconds
 
 if TYPE_CHECKING:
     from foundation_lab.learning.limits.ceilings import Numbers

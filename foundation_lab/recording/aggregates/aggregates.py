@@ -10,13 +10,13 @@ import polars as pl
 from foundation_lab.errors import UnknownName
 from foundation_lab.output.ownership import AGGREGATES
 from foundation_lab.output.reservation import expanded, reserved
-from foundation_lab.recording import overview
+from foundation_lab.recording import reprs
 from foundation_lab.recording.aggregates import summaries
 from foundation_lab.recording.aggregates.followed import condensed
 from foundation_lab.recording.aggregates.moments import Moments
 from foundation_lab.recording.aggregates.sketch import Sketch
 from foundation_lab.recording.aggregates.tally import FLAGS, Batch, Tally, Texts
-from foundation_lab.recording.schema import STAMPS
+from foundation_lab.recording.manifest.schema import STAMPS
 from foundation_lab.recording.storage.parquet_folder import versions
 from foundation_lab.recording.storage.row_numbers import codes_of
 from foundation_lab.telemetry.event import SUBJECT_FIELDS, catalogue, fields_of
@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     from foundation_lab.output.reservation import Output
     from foundation_lab.recording.aggregates.summaries import EventSummary, Measured, ServiceSummary
     from foundation_lab.recording.events import Events
-    from foundation_lab.recording.schema import Facts, TableFacts
+    from foundation_lab.recording.manifest.schema import Facts, TableFacts
     from foundation_lab.telemetry.event import Event
     from foundation_lab.telemetry.pattern import EventName
 
@@ -275,11 +275,11 @@ class Aggregates:
     # -- Display -------------------------------------------------------------------------------
 
     def __repr__(self) -> str:
-        return overview.line("Aggregates", self.facts, self.counts)
+        return reprs.line("Aggregates", self.facts, self.counts)
 
     def _repr_html_(self) -> str:
         rows = ((name, (event.count, len(event.services))) for name, event in self._events.items())
-        return overview.page("Aggregates", self.facts, self.counts, ("count", "services"), rows)
+        return reprs.page("Aggregates", self.facts, self.counts, ("count", "services"), rows)
 
     # -- Private -------------------------------------------------------------------------------
 

@@ -13,8 +13,8 @@ from foundation_lab.recording.aggregates.sketch import places_of
 
 if TYPE_CHECKING:
     from foundation_lab.measures.items import Numbers
-    from foundation_lab.recording.followed_work import FollowedWork, StateName
-    from foundation_lab.recording.schema import Facts
+    from foundation_lab.recording.manifest.followed_work import FollowedWork, StateName
+    from foundation_lab.recording.manifest.schema import Facts
 
 
 def condensed(facts: Facts) -> Facts:

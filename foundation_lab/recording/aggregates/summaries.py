@@ -32,7 +32,7 @@ from foundation_lab.output.reservation import Output
 from foundation_lab.recording.aggregates.moments import Moments
 from foundation_lab.recording.aggregates.sketch import Sketch
 from foundation_lab.recording.aggregates.tally import SUCCESSFUL, TIMES, Group, Kind, Tally
-from foundation_lab.recording.schema import Facts
+from foundation_lab.recording.manifest.schema import Facts
 from foundation_lab.recording.storage.parquet_folder import require_version
 from foundation_lab.telemetry.events.request import Finished
 

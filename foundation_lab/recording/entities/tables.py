@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 import numpy as np
 
+from foundation_lab.recording.cache.remembered import once_per_recording
 from foundation_lab.recording.entities.arrays import Array, integers, marked, pairs
-from foundation_lab.recording.remembered import once_per_recording
 from foundation_lab.recording.storage.row_numbers import codes_among
 from foundation_lab.telemetry.entity_facts import EntityFacts
 from foundation_lab.telemetry.events import simpy

@@ -12,8 +12,8 @@ from typing import TYPE_CHECKING, Any, Final
 import msgspec
 import polars as pl
 
-from foundation_lab.recording.dataframes import actions_of
 from foundation_lab.recording.exports.otlp import LACKS_OUTCOMES
+from foundation_lab.recording.frames.dataframes import actions_of
 from foundation_lab.telemetry.masking import shown_text
 from foundation_lab.units.instants import reached
 

@@ -10,7 +10,7 @@ from foundation_lab.output.ownership import Kind
 from foundation_lab.output.reservation import reserved
 from foundation_lab.recording.exports.chrome import chrome_lines
 from foundation_lab.recording.exports.otlp import otlp_lines
-from foundation_lab.recording.inputs import opens_paths
+from foundation_lab.recording.inputs.opening import opens_paths
 from foundation_lab.units.clock import LATEST, latest, nanoseconds
 
 if TYPE_CHECKING:

@@ -14,7 +14,7 @@ import polars as pl
 
 from foundation_lab._interface.literals import literal
 from foundation_lab.prose import Note, code
-from foundation_lab.recording.remembered import once_per_recording
+from foundation_lab.recording.cache.remembered import once_per_recording
 from foundation_lab.recording.work.custom_events import own_ends, own_work_of
 from foundation_lab.recording.work.disputes import CALLS, Dispute, disputes_in
 from foundation_lab.recording.work.kinds import work_of

@@ -13,11 +13,11 @@ import polars as pl
 from msgspec.structs import replace
 
 from foundation_lab.errors import UnknownName
-from foundation_lab.recording.calls import imported_calls
-from foundation_lab.recording.declared_failures import with_verdicts
+from foundation_lab.recording.calls.table import imported_calls
 from foundation_lab.recording.excerpt import copy_of
 from foundation_lab.recording.failures import imported
-from foundation_lab.recording.origin import Redeclaring, made_by, model_of
+from foundation_lab.recording.manifest.declared_failures import with_verdicts
+from foundation_lab.recording.source_model import Redeclaring, made_by, model_of
 from foundation_lab.recording.work.custom_events import own_ends, own_work_of
 from foundation_lab.recording.work.disputes import CALLS
 from foundation_lab.recording.work.kinds import main_work
@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable
 
     from foundation_lab.recording.events import AnyRun, Events
-    from foundation_lab.recording.followed_work import FollowedWork
+    from foundation_lab.recording.manifest.followed_work import FollowedWork
 
 _SHARED: Final = {*CORE, "work"}
 """The columns that every kind of work has."""

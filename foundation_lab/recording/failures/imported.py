@@ -12,9 +12,9 @@ from typing import TYPE_CHECKING, Final
 import polars as pl
 from msgspec.structs import replace
 
-from foundation_lab.recording.calls import IMPORTED
-from foundation_lab.recording.declared_failures import with_outcomes
-from foundation_lab.recording.schema import FAILED_CALLS
+from foundation_lab.recording.calls.table import IMPORTED
+from foundation_lab.recording.manifest.declared_failures import with_outcomes
+from foundation_lab.recording.manifest.schema import FAILED_CALLS
 from foundation_lab.recording.storage.parts import FramePart
 from foundation_lab.recording.traces.attributes import with_attributes
 from foundation_lab.recording.work.disputes import CALLS
@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from foundation_lab.recording.events import AnyRun, Events
-    from foundation_lab.recording.schema import Facts
+    from foundation_lab.recording.manifest.schema import Facts
 
 _UNLESS_FAILED: Final = pl.col("outcome").fill_null("ok")
 """A declaration names the failures, so a call of unknown outcome that it omits has succeeded."""

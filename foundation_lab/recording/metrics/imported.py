@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING, Final
 import msgspec
 import polars as pl
 
+from foundation_lab.recording.manifest.schema import SAMPLE
 from foundation_lab.recording.metrics.prometheus_names import Labels
-from foundation_lab.recording.schema import SAMPLE
 from foundation_lab.telemetry.metrics.series import Series
 
 if TYPE_CHECKING:

@@ -22,8 +22,8 @@ if TYPE_CHECKING:
     from foundation_lab.recording.metrics.sampling import Track
     from foundation_lab.recording.recorder import Recorder
     from foundation_lab.telemetry.event import Field
-    from foundation_lab.telemetry.metrics.expression import Expression
     from foundation_lab.telemetry.metrics.metric import Metric
+    from foundation_lab.telemetry.promql.expression import Expression
     from foundation_lab.telemetry.unmatched import FieldsOf
 
 

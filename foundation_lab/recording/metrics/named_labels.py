@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from foundation_lab.telemetry.metrics.expression import Aggregation, Call, Operation, Text, walk
-from foundation_lab.telemetry.metrics.selector import Selector
+from foundation_lab.telemetry.promql.expression import Aggregation, Call, Operation, Text, walk
+from foundation_lab.telemetry.promql.selector import Selector
 
 if TYPE_CHECKING:
-    from foundation_lab.telemetry.metrics.expression import Expression
+    from foundation_lab.telemetry.promql.expression import Expression
 
 
 def named_labels(expression: Expression) -> dict[str, set[str]]:

@@ -8,9 +8,9 @@ from typing import TYPE_CHECKING, Any
 import polars as pl
 
 from foundation_lab.errors import UnknownName
+from foundation_lab.recording.manifest.schema import STAMPS
 from foundation_lab.recording.metrics.rows import Wanted, recorded_rows
 from foundation_lab.recording.metrics.samples import Samples
-from foundation_lab.recording.schema import STAMPS
 from foundation_lab.telemetry.event import Field, catalogue, fields_of
 from foundation_lab.telemetry.metrics.metric import Counter, Metric
 from foundation_lab.telemetry.pattern import StoredName, class_of_table, stored_names

@@ -8,7 +8,7 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.recording.aggregates.tally import Texts
-from foundation_lab.recording.schema import STAMPS
+from foundation_lab.recording.manifest.schema import STAMPS
 from foundation_lab.recording.storage.numbers import numbers_of
 from foundation_lab.recording.storage.row_numbers import codes_among
 from foundation_lab.telemetry.metrics.metric import decoded, label_value

@@ -17,7 +17,7 @@ from foundation_lab.recording.aggregates.tally import Texts
 from foundation_lab.recording.metrics.distributions import Distributions
 from foundation_lab.recording.metrics.grouping import Labels, Numbering, matches
 from foundation_lab.telemetry.metrics.metric import Counter, Gauge, Histogram, Metric, Summary
-from foundation_lab.telemetry.metrics.notation import number_text
+from foundation_lab.telemetry.promql.notation import number_text
 from foundation_lab.units.instants import latest
 
 if TYPE_CHECKING:

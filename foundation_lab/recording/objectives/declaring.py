@@ -11,7 +11,7 @@ import msgspec
 
 from foundation_lab.recording.objectives import names, parts
 from foundation_lab.recording.objectives.directions import on_reversed_limits
-from foundation_lab.recording.selections import EACH, selected_name
+from foundation_lab.recording.objectives.selections import EACH, selected_name
 from foundation_lab.units.model_time import TimeUnit, from_seconds, has_unit, to_seconds
 from foundation_lab.units.quantities import as_seconds, from_percentage, per_second
 

@@ -11,12 +11,12 @@ from typing import TYPE_CHECKING, Final
 
 from foundation_lab.errors import UnknownName
 from foundation_lab.recording.objectives import names
-from foundation_lab.recording.selections import EACH, selected_name, split_selection
+from foundation_lab.recording.objectives.selections import EACH, selected_name, split_selection
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-    from foundation_lab.recording.selections import Selection
+    from foundation_lab.recording.objectives.selections import Selection
 
 ONLY_OF_WORK: Final = "only the metrics of a stream, such as p99 or error_rate, have attributes"
 ONLY_IN_EVENTS: Final = "selecting by attribute needs keep: events"

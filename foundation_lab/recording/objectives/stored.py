@@ -12,7 +12,7 @@ from foundation_lab.recording.objectives.declaring import Objective
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-    from foundation_lab.recording.schema import Facts
+    from foundation_lab.recording.manifest.schema import Facts
 
 
 def objectives_in(facts: Facts) -> list[Objective]:

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import polars as pl
 
-from foundation_lab.recording.remembered import once_per_recording
+from foundation_lab.recording.cache.remembered import once_per_recording
 from foundation_lab.recording.sessions import legacy as guessed
 from foundation_lab.recording.storage.columnwise import conformed, empty
 from foundation_lab.recording.storage.lookups import columns_at, events_with_ids

@@ -26,7 +26,7 @@ from foundation_lab.errors import InvalidRecording
 from foundation_lab.output.ownership import CHECKPOINT_PARTS, MANIFEST
 from foundation_lab.output.reservation import rename_with_retries, require_valid_name
 from foundation_lab.output.scratch import disk_named
-from foundation_lab.recording.schema import CHECKPOINT_FORMAT, Manifest, TableFacts
+from foundation_lab.recording.manifest.schema import CHECKPOINT_FORMAT, Manifest, TableFacts
 from foundation_lab.recording.storage.batches import ROWS, batches_of, written
 from foundation_lab.recording.storage.dtypes import SPINE
 from foundation_lab.recording.storage.forks import require_threads

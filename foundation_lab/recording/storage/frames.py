@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 import numpy as np
 import polars as pl
 
-from foundation_lab.recording.schema import STAMPS
+from foundation_lab.recording.manifest.schema import STAMPS
 from foundation_lab.recording.storage.columns import NO_CODE, NO_FLAG, NULLS
 from foundation_lab.recording.storage.digest import Plain, digest_of
 from foundation_lab.recording.storage.dtypes import KINDS, SPINE

@@ -30,7 +30,7 @@ from foundation_lab.errors import InvalidRecording, too_deep
 from foundation_lab.output.file_names import escaped_file, has_escaped_files, plain_file
 from foundation_lab.output.ownership import MANIFEST, is_experiment
 from foundation_lab.output.scratch import remove_abandoned
-from foundation_lab.recording.schema import (
+from foundation_lab.recording.manifest.schema import (
     DECLARED_FORMAT,
     ESCAPED_NAMES_FORMAT,
     FAULT_CHANGES_FORMAT,

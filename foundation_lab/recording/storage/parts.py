@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Protocol
 import polars as pl
 
 from foundation_lab.output.file_names import escaped_file, plain_file, table_files
-from foundation_lab.recording.schema import STAMPS, TableFacts
+from foundation_lab.recording.manifest.schema import STAMPS, TableFacts
 from foundation_lab.recording.storage.dtypes import KINDS
 from foundation_lab.recording.storage.forks import require_threads
 

@@ -15,8 +15,8 @@ from itertools import accumulate, compress
 from operator import attrgetter
 from typing import TYPE_CHECKING, Any
 
+from foundation_lab.recording.manifest.schema import STAMPS
 from foundation_lab.recording.replay import event_factory
-from foundation_lab.recording.schema import STAMPS
 from foundation_lab.recording.storage.columns import NO_CODE, NULLS, NUMBERS
 from foundation_lab.recording.storage.tables import RANDOM_ID
 from foundation_lab.telemetry.record import Record

@@ -11,8 +11,8 @@ from typing import Final
 
 import polars as pl
 
-from foundation_lab.recording.calls import SCHEMA
-from foundation_lab.recording.schema import Facts
+from foundation_lab.recording.calls.table import SCHEMA
+from foundation_lab.recording.manifest.schema import Facts
 from foundation_lab.recording.texts.redaction import is_shown
 
 _HEADING: Final = re.compile(r"(?i)(?:(?:span|resource)?[._]?attributes|(?:service)?tags)\.(.+)")

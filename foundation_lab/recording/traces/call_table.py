@@ -12,9 +12,10 @@ from typing import TYPE_CHECKING, Final
 import numpy as np
 import polars as pl
 
-from foundation_lab.recording.call_roles import has_role
-from foundation_lab.recording.calls import has_consumers
-from foundation_lab.recording.remembered import once_per_recording
+from foundation_lab.recording.cache.remembered import once_per_recording
+from foundation_lab.recording.calls.roles import has_role
+from foundation_lab.recording.calls.table import has_consumers
+from foundation_lab.recording.missing_data.unknown_outcomes import HAS_FAILED
 from foundation_lab.recording.traces import agents
 from foundation_lab.recording.traces.missing_spans import adopt_orphans, find_orphans
 from foundation_lab.recording.traces.routes import remove_ids
@@ -23,7 +24,6 @@ from foundation_lab.recording.traces.services import identify_services
 from foundation_lab.recording.traces.skew import remove_skew
 from foundation_lab.recording.traces.span_order import correct_ticks
 from foundation_lab.recording.traces.trees import NO_ROW, Trees, find_parents, or_null
-from foundation_lab.recording.unknown_outcomes import HAS_FAILED
 
 if TYPE_CHECKING:
     from foundation_lab.recording.events import Events

@@ -5,8 +5,8 @@ failed within it, unless it went on after that one or ran into a time limit of i
 agents counts as such a call if its failure ended the call that began it. A timeout originates in
 the call that it interrupted, which `timeouts` finds.
 
-A service that only passes a failure on is never its origin. `recording.relays` leads from such a
-call to one in another process, such as the load that it shared, or else back to its caller.
+A service that only passes a failure on is never its origin. `recording.calls.relays` leads from
+such a call to one in another process, such as the load that it shared, or else back to its caller.
 """
 
 from __future__ import annotations
@@ -16,17 +16,17 @@ from typing import TYPE_CHECKING, Final
 import polars as pl
 
 from foundation_lab.errors import DeadlinePassed
-from foundation_lab.recording.call_roles import leaf_kinds
-from foundation_lab.recording.calls import ROOT_COLUMNS, calls_of
-from foundation_lab.recording.excerpt import excerpt, sequences_in_whole
-from foundation_lab.recording.relays import handovers
-from foundation_lab.recording.relays.wrappers import (
+from foundation_lab.recording.cache.remembered import once_per_run
+from foundation_lab.recording.calls.relays import handovers
+from foundation_lab.recording.calls.relays.wrappers import (
     is_relay,
     is_relayed,
     may_answer_late,
     responsible_callers,
 )
-from foundation_lab.recording.remembered import once_per_run
+from foundation_lab.recording.calls.roles import leaf_kinds
+from foundation_lab.recording.calls.table import ROOT_COLUMNS, calls_of
+from foundation_lab.recording.excerpt import excerpt, sequences_in_whole
 from foundation_lab.recording.sessions.table import failed_sessions, sessions_of
 from foundation_lab.recording.storage.row_numbers import or_null, rows_of
 from foundation_lab.recording.traces.call_table import served_calls

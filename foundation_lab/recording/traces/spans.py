@@ -13,12 +13,12 @@ from typing import TYPE_CHECKING, Final
 import numpy as np
 import polars as pl
 
-from foundation_lab.recording.call_roles import kinds_with_role
+from foundation_lab.recording.calls.roles import kinds_with_role
+from foundation_lab.recording.missing_data.unknown_outcomes import HAS_FAILED
 from foundation_lab.recording.traces import agents
 from foundation_lab.recording.traces.call_table import RECEIVING, SENDING
 from foundation_lab.recording.traces.span_order import NANO, TICK
 from foundation_lab.recording.traces.trees import NO_ROW, Trees, codes_of, find_parents, or_null
-from foundation_lab.recording.unknown_outcomes import HAS_FAILED
 
 if TYPE_CHECKING:
     from foundation_lab.recording.events import Events

@@ -18,9 +18,9 @@ from typing import TYPE_CHECKING, Final
 import polars as pl
 
 from foundation_lab.errors import DeadlinePassed
-from foundation_lab.recording.call_roles import has_role
-from foundation_lab.recording.relays.wrappers import runs_code_of_caller
-from foundation_lab.recording.unfinished_calls import with_unfinished_calls
+from foundation_lab.recording.calls.relays.wrappers import runs_code_of_caller
+from foundation_lab.recording.calls.roles import has_role
+from foundation_lab.recording.calls.unfinished import with_unfinished_calls
 from foundation_lab.units.instants import latest
 
 if TYPE_CHECKING:

@@ -12,9 +12,9 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.errors import UnknownName
-from foundation_lab.recording.described import is_described
+from foundation_lab.recording.cache.remembered import once_per_recording
+from foundation_lab.recording.causes.request_attributes import is_described
 from foundation_lab.recording.excerpt import whole_run
-from foundation_lab.recording.remembered import once_per_recording
 from foundation_lab.recording.traces.attributes import (
     attribute_texts,
     columns_of,
@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from foundation_lab.recording.events import Events
-    from foundation_lab.recording.selections import Selection
+    from foundation_lab.recording.objectives.selections import Selection
 
 PREFIX: Final = "attributes."
 """An attribute that is named like a column, such as ``kind``, is also ``attributes.kind``."""

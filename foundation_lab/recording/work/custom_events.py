@@ -10,9 +10,9 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 import polars as pl
 
-from foundation_lab.recording.calls import IMPORTED
-from foundation_lab.recording.declared_failures import verdicts_on, with_outcomes
-from foundation_lab.recording.remembered import once_per_recording
+from foundation_lab.recording.cache.remembered import once_per_recording
+from foundation_lab.recording.calls.table import IMPORTED
+from foundation_lab.recording.manifest.declared_failures import verdicts_on, with_outcomes
 from foundation_lab.recording.work import checks
 from foundation_lab.recording.work.rows import CORE, TIME_UNIT
 from foundation_lab.tables.roles.statuses import (

@@ -5,14 +5,14 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from foundation_lab.prose import Note, code
-from foundation_lab.recording.remembered import once_per_run
+from foundation_lab.recording.cache.remembered import once_per_run
 from foundation_lab.telemetry.events import custom_service
 from foundation_lab.telemetry.resource_facts import CUSTOM_SERVICE, UNDECLARED, WITHOUT_JOBS
 from foundation_lab.units.formatting import share_text
 
 if TYPE_CHECKING:
     from foundation_lab.recording.events import Events
-    from foundation_lab.recording.schema import Facts
+    from foundation_lab.recording.manifest.schema import Facts
 
 _NEGLIGIBLE_SHARE: Final = 0.05
 

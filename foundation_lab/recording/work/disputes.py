@@ -8,16 +8,16 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 import polars as pl
 
 from foundation_lab._interface.literals import literal
-from foundation_lab.recording.calls import IMPORTED, SCHEMA, imported_calls
-from foundation_lab.recording.declared_failures import verdicts_on
-from foundation_lab.recording.remembered import once_per_recording
-from foundation_lab.recording.schema import CLIENT_ERRORS
+from foundation_lab.recording.cache.remembered import once_per_recording
+from foundation_lab.recording.calls.table import IMPORTED, SCHEMA, imported_calls
+from foundation_lab.recording.manifest.declared_failures import verdicts_on
+from foundation_lab.recording.manifest.schema import CLIENT_ERRORS
+from foundation_lab.recording.missing_data.unknown_outcomes import have_failed
 from foundation_lab.recording.traces.attributes import (
     add_by_sequence,
     attribute_values,
     keys_matching,
 )
-from foundation_lab.recording.unknown_outcomes import have_failed
 from foundation_lab.recording.work.custom_events import own_ends, own_work_of
 from foundation_lab.tables.roles import statuses
 from foundation_lab.tables.roles.failure_marks import (

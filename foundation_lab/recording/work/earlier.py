@@ -12,8 +12,8 @@ import polars as pl
 
 from foundation_lab.measures.items import ROUNDING
 from foundation_lab.recording import excerpt
-from foundation_lab.recording.schema import EarlierWork
-from foundation_lab.recording.unknown_outcomes import HAS_FAILED
+from foundation_lab.recording.manifest.schema import EarlierWork
+from foundation_lab.recording.missing_data.unknown_outcomes import HAS_FAILED
 from foundation_lab.recording.work.kinds import REQUESTS, Work, work_named, work_of
 
 if TYPE_CHECKING:

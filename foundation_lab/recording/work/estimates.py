@@ -6,9 +6,9 @@ from typing import TYPE_CHECKING, Final
 
 from foundation_lab.prose import Note, of_stream
 from foundation_lab.recording.aggregates.aggregates import Aggregates
-from foundation_lab.recording.followed_work import Estimate
-from foundation_lab.recording.remembered import remembered
-from foundation_lab.recording.time_units import has_own_clock
+from foundation_lab.recording.cache.remembered import remembered
+from foundation_lab.recording.frames.time_units import has_own_clock
+from foundation_lab.recording.manifest.followed_work import Estimate
 from foundation_lab.recording.work.final_states import has_stored_verdicts
 from foundation_lab.recording.work.from_aggregates import JOBS
 from foundation_lab.recording.work.kinds import kind_named
@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
     from foundation_lab.recording.events import Events
-    from foundation_lab.recording.followed_work import FollowedWork
+    from foundation_lab.recording.manifest.followed_work import FollowedWork
 
 NEEDS_FUNCTION: Final = "that needs the model function, as in `lab.run(model, until=...)`"
 """Why a simulation that the user holds is not drained."""

@@ -14,8 +14,8 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
 
     from foundation_lab.measures.items import Numbers
-    from foundation_lab.recording.followed_work import Estimate, FollowedWork, StateName
-    from foundation_lab.recording.schema import Facts
+    from foundation_lab.recording.manifest.followed_work import Estimate, FollowedWork, StateName
+    from foundation_lab.recording.manifest.schema import Facts
 
 NEVER_ENDED: Final = (State.STUCK, State.OVERDUE)
 """The states of the work that is stuck, or looks so."""

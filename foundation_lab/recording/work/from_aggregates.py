@@ -22,9 +22,9 @@ from foundation_lab.recording.aggregates.moments import Moments
 from foundation_lab.recording.aggregates.sketch import Sample, Sketch
 from foundation_lab.recording.aggregates.summaries import Measured
 from foundation_lab.recording.aggregates.tally import OTHER
-from foundation_lab.recording.followed_work import Failure
+from foundation_lab.recording.frames.time_units import has_own_clock
+from foundation_lab.recording.manifest.followed_work import Failure
 from foundation_lab.recording.sessions.labels import noun_for
-from foundation_lab.recording.time_units import has_own_clock
 from foundation_lab.recording.work import custom_events, final_states, kinds, overdue
 from foundation_lab.telemetry.context import OUTCOME_OF_EXCEPTION
 from foundation_lab.telemetry.event import catalogue
@@ -37,8 +37,8 @@ if TYPE_CHECKING:
 
     from foundation_lab.recording.aggregates.summaries import ServiceSummary
     from foundation_lab.recording.events import Events
-    from foundation_lab.recording.followed_work import FollowedWork
-    from foundation_lab.recording.schema import Facts
+    from foundation_lab.recording.manifest.followed_work import FollowedWork
+    from foundation_lab.recording.manifest.schema import Facts
     from foundation_lab.telemetry.event import Event
     from foundation_lab.telemetry.record import Record
 

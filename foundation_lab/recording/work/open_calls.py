@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING, Final
 import numpy as np
 import polars as pl
 
+from foundation_lab.recording.cache.remembered import once_per_recording
 from foundation_lab.recording.excerpt import whole_run
-from foundation_lab.recording.remembered import once_per_recording
 from foundation_lab.recording.storage.columnwise import conformed
 from foundation_lab.recording.work.rows import CORE
 from foundation_lab.telemetry.events import queue
@@ -20,7 +20,7 @@ from foundation_lab.telemetry.resource_facts import GRANTED, HOLDING, SPAN_FIELD
 
 if TYPE_CHECKING:
     from foundation_lab.recording.events import Events
-    from foundation_lab.recording.schema import Facts
+    from foundation_lab.recording.manifest.schema import Facts
     from foundation_lab.telemetry.resource_facts import ResourceFacts
 
 _RARELY: Final = 0.1

@@ -67,7 +67,7 @@ if TYPE_CHECKING:
     from foundation_lab.recording.aggregates.aggregates import Aggregates
     from foundation_lab.recording.aggregates.sketch import Floats
     from foundation_lab.recording.events import Events
-    from foundation_lab.recording.schema import Facts
+    from foundation_lab.recording.manifest.schema import Facts
 
 _TOLERATED_SLOWDOWN: Final = 2
 """Healthy work may take this many times as long as earlier work.

@@ -10,9 +10,9 @@ from msgspec.structs import replace
 
 from foundation_lab.measures.items import ROUNDING, UNKNOWN, State
 from foundation_lab.recording import excerpt
-from foundation_lab.recording.described import is_described
-from foundation_lab.recording.followed_work import FollowedWork, packed
-from foundation_lab.recording.schema import WholeRun
+from foundation_lab.recording.causes.request_attributes import is_described
+from foundation_lab.recording.manifest.followed_work import FollowedWork, packed
+from foundation_lab.recording.manifest.schema import WholeRun
 from foundation_lab.recording.work.earlier import under_way_at
 from foundation_lab.recording.work.estimates import estimates_in
 from foundation_lab.recording.work.kinds import Work, has_clients, work_named, work_of
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from foundation_lab.recording.events import AnyRun, Events
-    from foundation_lab.recording.followed_work import Estimate, StateName
+    from foundation_lab.recording.manifest.followed_work import Estimate, StateName
 
 
 def period_between(run: AnyRun, start: float, end: float) -> AnyRun:

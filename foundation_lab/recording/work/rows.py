@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING, Final
 
 import polars as pl
 
+from foundation_lab.recording.cache.remembered import once_per_recording
 from foundation_lab.recording.excerpt import whole_run
-from foundation_lab.recording.remembered import once_per_recording
 from foundation_lab.recording.sessions.table import TOO_LATE
 from foundation_lab.recording.storage.columnwise import conformed, constant
 from foundation_lab.recording.work.deliveries import deliveries_of

@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from collections.abc import Collection, Hashable
 
-    from foundation_lab.recording.followed_work import StateName
+    from foundation_lab.recording.manifest.followed_work import StateName
 
 
 @dataclass

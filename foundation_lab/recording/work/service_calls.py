@@ -12,8 +12,8 @@ from typing import TYPE_CHECKING, Final
 import numpy as np
 import polars as pl
 
-from foundation_lab.recording.call_roles import call_parts, has_role, starts_of_attempts
-from foundation_lab.recording.calls import ROOT_COLUMNS, calls_of
+from foundation_lab.recording.calls.roles import call_parts, has_role, starts_of_attempts
+from foundation_lab.recording.calls.table import ROOT_COLUMNS, calls_of
 from foundation_lab.recording.traces.trees import NO_ROW, Numbers, codes_of
 from foundation_lab.telemetry import events
 from foundation_lab.telemetry.pattern import StoredName

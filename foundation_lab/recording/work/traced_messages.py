@@ -13,7 +13,8 @@ from typing import TYPE_CHECKING, Final
 
 import polars as pl
 
-from foundation_lab.recording.calls import IMPORTED
+from foundation_lab.recording.calls.table import IMPORTED
+from foundation_lab.recording.missing_data.unknown_outcomes import HAS_FAILED
 from foundation_lab.recording.traces.messaging import (
     OTHER,
     PROCESS,
@@ -22,7 +23,6 @@ from foundation_lab.recording.traces.messaging import (
     messaging_facts,
     with_facts,
 )
-from foundation_lab.recording.unknown_outcomes import HAS_FAILED
 
 if TYPE_CHECKING:
     from foundation_lab.recording.events import Events

@@ -8,19 +8,19 @@ from typing import Final
 
 import polars as pl
 
-from foundation_lab.analytics.calls import idle_agents
-from foundation_lab.analytics.calls.session_causes import (
+from foundation_lab.analytics.agents import idle_agents
+from foundation_lab.analytics.agents.session_causes import (
     lost_results,
 )
-from foundation_lab.analytics.calls.session_example import (
+from foundation_lab.analytics.agents.session_example import (
     example_session,
     overdue_sessions,
     role_of,
 )
-from foundation_lab.analytics.run_tables.failures import on_unfinished_failures
-from foundation_lab.analytics.run_tables.protocols import protocols
-from foundation_lab.analytics.run_tables.tokens import failed_calls
 from foundation_lab.analytics.streams.account import Account, requests_in
+from foundation_lab.analytics.summaries.failures import on_unfinished_failures
+from foundation_lab.analytics.summaries.protocols import protocols
+from foundation_lab.analytics.summaries.tokens import failed_calls
 from foundation_lab.prose import code
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.sessions.absences import absences

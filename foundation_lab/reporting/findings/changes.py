@@ -10,12 +10,12 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from foundation_lab.analytics.fault_effects.degradation import TOLERANCE
-from foundation_lab.analytics.outcomes import Outcome
+from foundation_lab.analytics.stats.decision import Outcome
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence
 
-    from foundation_lab.analytics.explore.result import Analysis
+    from foundation_lab.analytics.toolkit.result import Analysis
     from foundation_lab.reporting.findings.evidence import Evidence
 
 _MAJORITY: Final = 0.5

@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections import Counter
 from typing import TYPE_CHECKING, Final
 
-from foundation_lab.analytics.run_tables import incidents
-from foundation_lab.analytics.run_tables.failures import on_unfinished_failures
-from foundation_lab.analytics.run_tables.measures import summaries
-from foundation_lab.analytics.run_tables.services.hosts import Server
-from foundation_lab.analytics.run_tables.services.limits import Queue
-from foundation_lab.analytics.run_tables.services.wrappers import Breaker
+from foundation_lab.analytics.summaries import incidents
+from foundation_lab.analytics.summaries.failures import on_unfinished_failures
+from foundation_lab.analytics.summaries.fields import summaries
+from foundation_lab.analytics.summaries.services.hosts import Server
+from foundation_lab.analytics.summaries.services.limits import Queue
+from foundation_lab.analytics.summaries.services.wrappers import Breaker
 from foundation_lab.prose import code, sentences
 from foundation_lab.recording.work.kinds import MESSAGES
 from foundation_lab.reporting.findings import agents

@@ -22,8 +22,6 @@ from foundation_lab.analytics.analyses.breakdown.api import breakdown
 from foundation_lab.analytics.analyses.breakdown.selection import leading_spans
 from foundation_lab.analytics.analyses.correlations import analysis as correlations
 from foundation_lab.analytics.analyses.slow_spans import Slowdown, has_inner_spans, slowdowns
-from foundation_lab.analytics.explore.dispatch import survey_of
-from foundation_lab.analytics.explore.query import Query
 from foundation_lab.analytics.overview.api import overview_of_run
 from foundation_lab.analytics.overview.runs import Purpose
 from foundation_lab.analytics.streams.end_to_end import (
@@ -33,12 +31,14 @@ from foundation_lab.analytics.streams.end_to_end import (
 )
 from foundation_lab.analytics.streams.ledger import items_of
 from foundation_lab.analytics.streams.streams import streams_of
-from foundation_lab.analytics.usage.reading import is_too_large
-from foundation_lab.experiments.anomalies import anomalies
+from foundation_lab.analytics.toolkit.dispatch import survey_of
+from foundation_lab.analytics.toolkit.query import Query
+from foundation_lab.analytics.utilisation.reading import is_too_large
+from foundation_lab.experiments.anomalies.api import anomalies
 from foundation_lab.output.memory import free_bytes
-from foundation_lab.recording.calls import finished_requests, imported_calls
+from foundation_lab.recording.calls.table import finished_requests, imported_calls
 from foundation_lab.recording.excerpt import between, excerpt, is_in_sample
-from foundation_lab.recording.schema import SAMPLE
+from foundation_lab.recording.manifest.schema import SAMPLE
 from foundation_lab.recording.time_arguments import seconds_for
 from foundation_lab.recording.work.kinds import REQUESTS, has_entities, main_work
 from foundation_lab.reporting.findings.faults import Faults, faults_of
@@ -46,9 +46,9 @@ from foundation_lab.telemetry.events.simpy import is_simpy_model
 from foundation_lab.telemetry.pattern import StoredName
 
 if TYPE_CHECKING:
-    from foundation_lab.analytics.explore.result import Analysis
     from foundation_lab.analytics.overview.result import Overview
-    from foundation_lab.analytics.traces.requests import Example
+    from foundation_lab.analytics.toolkit.result import Analysis
+    from foundation_lab.analytics.waterfalls.requests import Example
     from foundation_lab.investigation.searched_import import SearchedImport
     from foundation_lab.recording.recording import Recording
 
@@ -257,7 +257,7 @@ class Evidence:
     @cached_property
     def examples(self) -> list[Example]:
         """The slowest request with its calls, then the slowest in an import's worst period."""
-        from foundation_lab.analytics.traces.requests import examples_of
+        from foundation_lab.analytics.waterfalls.requests import examples_of
 
         duration = pl.col("duration").fill_null(0)
         is_slowest = pl.int_range(pl.len()) == duration.arg_max()

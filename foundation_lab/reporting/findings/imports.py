@@ -10,7 +10,7 @@ import re
 from typing import TYPE_CHECKING, Final
 
 from foundation_lab.analytics.fault_effects.degradation import TOLERANCE
-from foundation_lab.analytics.judging.single_run import verdict_on
+from foundation_lab.analytics.verdicts.single_run import verdict_on
 from foundation_lab.documents.blocks import KeyFigure
 from foundation_lab.documents.card import Card
 from foundation_lab.documents.cells import movement
@@ -23,8 +23,8 @@ from foundation_lab.investigation.result import (
 )
 from foundation_lab.investigation.sources.freezes import STOOD_STILL
 from foundation_lab.prose import Verbatim, sentence
-from foundation_lab.recording.schema import SAMPLE
-from foundation_lab.recording.time_units import formatter_of
+from foundation_lab.recording.frames.time_units import formatter_of
+from foundation_lab.recording.manifest.schema import SAMPLE
 from foundation_lab.recording.work import checks
 from foundation_lab.recording.work.kinds import MESSAGES, REQUESTS, kind_named, work_named
 from foundation_lab.reporting.findings import changes

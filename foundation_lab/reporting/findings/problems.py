@@ -8,9 +8,6 @@ from typing import TYPE_CHECKING, Final, Literal, NamedTuple, TypeAlias
 import numpy as np
 
 from foundation_lab.analytics.objectives.judge import NOTABLE_SHARE
-from foundation_lab.analytics.run_tables.measures import summaries
-from foundation_lab.analytics.run_tables.services.limits import Queue
-from foundation_lab.analytics.run_tables.usage import may_end_with_backlog, service_usage
 from foundation_lab.analytics.streams.backlog import (
     ends_with_backlog,
     is_backlog_in_queue,
@@ -18,6 +15,9 @@ from foundation_lab.analytics.streams.backlog import (
 )
 from foundation_lab.analytics.streams.ledger import items_of
 from foundation_lab.analytics.streams.streams import streams_of
+from foundation_lab.analytics.summaries.fields import summaries
+from foundation_lab.analytics.summaries.services.limits import Queue
+from foundation_lab.analytics.summaries.usage import may_end_with_backlog, service_usage
 from foundation_lab.measures.backlog import SMALLEST_BACKLOG
 from foundation_lab.measures.items import ROUNDING, Items, State
 from foundation_lab.measures.measure import measure

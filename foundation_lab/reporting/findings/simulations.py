@@ -9,28 +9,28 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
+from foundation_lab.analytics.agents.idle_agents import silence
 from foundation_lab.analytics.analyses import slow_spans
-from foundation_lab.analytics.calls.idle_agents import silence
-from foundation_lab.analytics.explore.journey_cautions import cautions_on_journeys
 from foundation_lab.analytics.fault_effects.fault_table import without_copies
 from foundation_lab.analytics.objectives.judge import TOO_LONG
 from foundation_lab.analytics.overview.wording import summary
-from foundation_lab.analytics.run_tables import incidents, waiting
-from foundation_lab.analytics.run_tables.simpy_models import model_resources
-from foundation_lab.analytics.run_tables.usage import service_usage
 from foundation_lab.analytics.streams.account import requests_in
 from foundation_lab.analytics.streams.end_to_end import is_derived, leading_streams
 from foundation_lab.analytics.streams.ledger import items_of
-from foundation_lab.analytics.usage.reading import bottleneck_of
+from foundation_lab.analytics.summaries import incidents, waiting
+from foundation_lab.analytics.summaries.simpy_models import model_resources
+from foundation_lab.analytics.summaries.usage import service_usage
+from foundation_lab.analytics.toolkit.journey_cautions import cautions_on_journeys
+from foundation_lab.analytics.utilisation.reading import bottleneck_of
 from foundation_lab.documents.card import Card
 from foundation_lab.experiments.impact.ranking import leading_row
 from foundation_lab.experiments.impact.table import fault_card, reaction_lines
 from foundation_lab.experiments.impact.wording import noun_of
 from foundation_lab.measures.items import State
 from foundation_lab.prose import code, sentence, sentences
-from foundation_lab.recording.overview import cautions_on_run
-from foundation_lab.recording.schema import COUNTEREXAMPLE
-from foundation_lab.recording.time_units import formatter_of
+from foundation_lab.recording.frames.time_units import formatter_of
+from foundation_lab.recording.manifest.schema import COUNTEREXAMPLE
+from foundation_lab.recording.reprs import cautions_on_run
 from foundation_lab.recording.work.kinds import JOURNEYS, REQUESTS, Work, main_work
 from foundation_lab.reporting.findings import changes, components
 from foundation_lab.reporting.findings.agents import ended_twice, unannounced

@@ -7,7 +7,7 @@ from typing import Final
 
 import polars as pl
 
-from foundation_lab.analytics.frames import require_recording
+from foundation_lab.analytics.inputs.frames import require_recording
 from foundation_lab.analytics.plots.windows import Windows
 from foundation_lab.charts.drawing.canvas import empty_chart
 from foundation_lab.charts.drawing.chart import Chart

@@ -9,8 +9,7 @@ from typing import Any, Final
 import numpy as np
 import polars as pl
 
-from foundation_lab.analytics.frames import Timed
-from foundation_lab.analytics.judging.run_verdicts import shown_verdicts
+from foundation_lab.analytics.inputs.frames import Timed
 from foundation_lab.analytics.objectives.error_budget import budget_of, used_text
 from foundation_lab.analytics.objectives.indicators.each_value import judged_objectives
 from foundation_lab.analytics.objectives.indicators.items import (
@@ -23,6 +22,7 @@ from foundation_lab.analytics.objectives.verdicts import (
     period_of,
     subject_of,
 )
+from foundation_lab.analytics.verdicts.run_verdicts import shown_verdicts
 from foundation_lab.charts.drawing.canvas import empty_chart
 from foundation_lab.charts.drawing.chart import Chart
 from foundation_lab.charts.drawing.timeline import Timeline
@@ -30,7 +30,7 @@ from foundation_lab.charts.shapes.curves import Curve, Limit, Panel
 from foundation_lab.charts.shapes.lines import lines
 from foundation_lab.charts.shapes.scale import Data, finite
 from foundation_lab.prose import plain
-from foundation_lab.recording.dataframes import is_frame, to_polars
+from foundation_lab.recording.frames.dataframes import is_frame, to_polars
 from foundation_lab.recording.objectives.declaring import Objective
 from foundation_lab.recording.recording import Recording
 from foundation_lab.units.clock import clock_in

@@ -7,13 +7,13 @@ from typing import Any, Final
 import numpy as np
 import polars as pl
 
-from foundation_lab.analytics.frames import require_recording
+from foundation_lab.analytics.inputs.frames import require_recording
 from foundation_lab.analytics.overview.components import cache_tracks, with_values
 from foundation_lab.analytics.overview.levels import Level, capacities
 from foundation_lab.analytics.plots.utilisation import utilisation
 from foundation_lab.analytics.plots.windows import Windows
 from foundation_lab.analytics.run_names import names_in
-from foundation_lab.analytics.usage.reading import Usage
+from foundation_lab.analytics.utilisation.reading import Usage
 from foundation_lab.charts.drawing.canvas import empty_chart
 from foundation_lab.charts.drawing.chart import Chart
 from foundation_lab.charts.drawing.texts import shortened
@@ -29,16 +29,16 @@ from foundation_lab.charts.shapes.curves import Curve, Panel
 from foundation_lab.charts.shapes.lanes import lanes
 from foundation_lab.charts.shapes.lines import lines
 from foundation_lab.charts.shapes.scale import Data, floats
-from foundation_lab.recording.dataframes import actions_of
-from foundation_lab.recording.fault_names import fault_labels
-from foundation_lab.recording.fault_spans import fault_spans
-from foundation_lab.recording.recording import Recording
-from foundation_lab.recording.spans import (
+from foundation_lab.recording.counts_over_time import (
     ALERT_NAME,
     active_connections,
     alert_spans,
     breaker_spans,
 )
+from foundation_lab.recording.faults.names import fault_labels
+from foundation_lab.recording.faults.periods import fault_spans
+from foundation_lab.recording.frames.dataframes import actions_of
+from foundation_lab.recording.recording import Recording
 from foundation_lab.telemetry import events
 from foundation_lab.units.formatting import count_text, duration_text
 from foundation_lab.units.values import COUNT, SHARE

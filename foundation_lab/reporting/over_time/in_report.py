@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from foundation_lab.analytics.plots.utilisation import utilisation_in_report
-from foundation_lab.analytics.usage.reading import MOST_SORTED_EVENTS
-from foundation_lab.recording.spans import alert_spans
+from foundation_lab.analytics.utilisation.reading import MOST_SORTED_EVENTS
+from foundation_lab.recording.counts_over_time import alert_spans
 from foundation_lab.reporting.over_time import agents, components
 from foundation_lab.reporting.over_time.metrics import imported_metrics
 from foundation_lab.telemetry.events.queue import Published

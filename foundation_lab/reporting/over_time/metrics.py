@@ -10,9 +10,9 @@ import msgspec
 import numpy as np
 import polars as pl
 
-from foundation_lab.analytics.frames import require_recording
-from foundation_lab.analytics.named_series.counters import IS_COUNTER, RATE
+from foundation_lab.analytics.inputs.frames import require_recording
 from foundation_lab.analytics.plots.windows import Windows
+from foundation_lab.analytics.series.counters import IS_COUNTER, RATE
 from foundation_lab.charts.drawing.canvas import empty_chart
 from foundation_lab.charts.drawing.chart import Chart
 from foundation_lab.charts.drawing.texts import shortened
@@ -21,8 +21,8 @@ from foundation_lab.charts.shapes.curve_marks import MOST_LINES
 from foundation_lab.charts.shapes.curves import Curve, Panel
 from foundation_lab.charts.shapes.lines import lines
 from foundation_lab.charts.shapes.scale import finite
+from foundation_lab.recording.manifest.schema import SAMPLE, Facts
 from foundation_lab.recording.recording import Recording
-from foundation_lab.recording.schema import SAMPLE, Facts
 from foundation_lab.recording.texts.redaction import HIDDEN, is_shown_of_metric
 from foundation_lab.recording.time_arguments import seconds_for
 from foundation_lab.telemetry.pattern import StoredName

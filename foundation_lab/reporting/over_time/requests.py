@@ -11,9 +11,9 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.analytics.calls.recordings import Calls, as_recording
+from foundation_lab.analytics.inputs.selection import selects
 from foundation_lab.analytics.plots.windows import Windows, notes_on_bounds
 from foundation_lab.analytics.run_names import names_in
-from foundation_lab.analytics.selection import selects
 from foundation_lab.analytics.streams.ledger import items_of
 from foundation_lab.charts.drawing.canvas import empty_chart
 from foundation_lab.charts.drawing.chart import Chart
@@ -27,11 +27,11 @@ from foundation_lab.charts.shapes.curves import Panel
 from foundation_lab.charts.shapes.lines import lines
 from foundation_lab.errors import UnknownName
 from foundation_lab.measures.items import Items, Numbers, State
-from foundation_lab.recording.calls import finished_requests
-from foundation_lab.recording.dataframes import is_frame
-from foundation_lab.recording.overview import sample_text
+from foundation_lab.recording.calls.table import finished_requests
+from foundation_lab.recording.frames.dataframes import is_frame
+from foundation_lab.recording.missing_data.unknown_outcomes import have_failed
 from foundation_lab.recording.recording import Recording
-from foundation_lab.recording.unknown_outcomes import have_failed
+from foundation_lab.recording.reprs import sample_text
 from foundation_lab.recording.work.kinds import REQUESTS, work_named
 from foundation_lab.telemetry.call_parts import OUTCOMES
 from foundation_lab.units.clock import Moment

@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING, Final
 
 from foundation_lab.analytics.analyses.breakdown.selection import leading_spans
 from foundation_lab.analytics.analyses.slow_spans import has_inner_spans
-from foundation_lab.analytics.outcomes import Outcome
 from foundation_lab.analytics.overview import tables
+from foundation_lab.analytics.stats.decision import Outcome
 from foundation_lab.documents.blocks import Figure, Paragraph, Role, Section
 from foundation_lab.documents.table import Table
 from foundation_lab.experiments.explain.problem import problem_named

@@ -4,15 +4,15 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from foundation_lab.analytics.judging.run_verdicts import verdict_table
 from foundation_lab.analytics.overview.runs import Purpose
 from foundation_lab.analytics.run_names import facts_of
-from foundation_lab.analytics.run_tables.catalogue import table_named
+from foundation_lab.analytics.summaries.catalogue import table_named
+from foundation_lab.analytics.verdicts.run_verdicts import verdict_table
 from foundation_lab.documents import html
 from foundation_lab.documents.blocks import Context, Paragraph, Role, Section, without_repeats
+from foundation_lab.recording.cache.remembered import once_per_run
 from foundation_lab.recording.failures.cautions import cautions_on_failures
-from foundation_lab.recording.overview import name_of
-from foundation_lab.recording.remembered import once_per_run
+from foundation_lab.recording.reprs import name_of
 from foundation_lab.reporting.findings.evidence import Evidence
 from foundation_lab.reporting.run_report import source
 from foundation_lab.reporting.run_report.request import Medium, Request

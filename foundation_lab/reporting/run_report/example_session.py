@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
-from foundation_lab.analytics.calls.session_causes import Explanation
-from foundation_lab.analytics.calls.session_example import example_session, role_of
-from foundation_lab.analytics.traces.sequence_rows import rows_of, with_ending
+from foundation_lab.analytics.agents.session_causes import Explanation
+from foundation_lab.analytics.agents.session_example import example_session, role_of
+from foundation_lab.analytics.waterfalls.sequence_rows import rows_of, with_ending
 from foundation_lab.charts.shapes.sequence import Row, Sequence, places_of
 from foundation_lab.documents.blocks import Block, Figure, Paragraph, Role, Section
 from foundation_lab.recording.recording import Recording

@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from foundation_lab.analytics.run_tables.simpy_models import model_resources
+from foundation_lab.analytics.summaries.simpy_models import model_resources
 from foundation_lab.documents.blocks import Figure, Section
 
 if TYPE_CHECKING:

@@ -7,8 +7,8 @@ from enum import Flag, auto
 from functools import cached_property
 from typing import TYPE_CHECKING
 
-from foundation_lab.analytics.judging.run_verdicts import VerdictTable, verdict_table
 from foundation_lab.analytics.overview.runs import Purpose
+from foundation_lab.analytics.verdicts.run_verdicts import VerdictTable, verdict_table
 from foundation_lab.output.pages import OF_MARKDOWN, ending_of
 from foundation_lab.reporting.findings.opening import answer, reasons
 

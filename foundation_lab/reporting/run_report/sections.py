@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from foundation_lab.analytics.run_tables.catalogue import COMPONENT_TABLES, MAIN_TABLES
+from foundation_lab.analytics.summaries.catalogue import COMPONENT_TABLES, MAIN_TABLES
 from foundation_lab.documents.blocks import Section, without_repeats
 from foundation_lab.prose import sentence
 from foundation_lab.reporting.run_report import analyses, figures, source, tables, verdicts

@@ -13,11 +13,11 @@ from foundation_lab.charts.drawing.incidents import action_lanes, actions_text
 from foundation_lab.documents.blocks import Listing, Paragraph, Role, Section
 from foundation_lab.documents.table import Table
 from foundation_lab.prose import Verbatim, code
-from foundation_lab.recording import overview
-from foundation_lab.recording.dataframes import backdrop_of
-from foundation_lab.recording.missing_data import ends_early
+from foundation_lab.recording import reprs
+from foundation_lab.recording.frames.dataframes import backdrop_of
+from foundation_lab.recording.frames.time_units import formatter_of
+from foundation_lab.recording.missing_data.cautions import ends_early
 from foundation_lab.recording.texts.redaction import HIDDEN
-from foundation_lab.recording.time_units import formatter_of
 from foundation_lab.recording.work.estimates import caution_on, estimates_in
 from foundation_lab.reporting.run_report.request import Medium
 from foundation_lab.telemetry.event import event_text
@@ -28,8 +28,8 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from foundation_lab.documents.blocks import Block
+    from foundation_lab.recording.manifest.schema import Facts
     from foundation_lab.recording.recording import Recording
-    from foundation_lab.recording.schema import Facts
     from foundation_lab.reporting.run_report.request import Request
 
 _LONGEST_CALL: Final = 300
@@ -98,7 +98,7 @@ def what_was_read(request: Request) -> Iterator[Block]:
         yield Section(f"{len(run):,} events", [table], is_folded=True)
         return
     notes = {printable(note) for note in facts.notes} - {*facts.doubts}
-    texts = overview.understood(facts)
+    texts = reprs.understood(facts)
     yield from (
         _as_it_is(text, Role.CAUTION) for text in texts if text not in {*notes, *facts.doubts}
     )
@@ -123,7 +123,7 @@ def cautions_on_recording(run: Recording) -> Iterator[str]:
         error = f", with {facts.error}" if facts.error else ""
         end = formatter_of(run).time(run.horizon[1])
         yield f"this recording is {state}: it ends at {end}{error}"
-    if sample := overview.sample_text(facts):
+    if sample := reprs.sample_text(facts):
         yield f"this is {sample}. Counts, and rates in charts and tables, refer to the sample"
     yield from filter(None, [caution_on(estimates_in(run))])
     yield from facts.doubts
@@ -152,7 +152,7 @@ def _reproduction(request: Request) -> Iterator[Block]:
         lack = "the model was written in Python, so the recording does not include it"
         remedy = f"run it again with seed {facts.seed}; the same model produces the digest below"
         yield Paragraph([lack, remedy])
-    for change in overview.fault_changes_text(facts):
+    for change in reprs.fault_changes_text(facts):
         yield Paragraph([f"the run was made with {code(change)}, which the recording stores"])
     if facts.scenario is not None and request.medium is Medium.PAGE:
         text = msgspec.json.format(msgspec.json.encode(facts.scenario)).decode()

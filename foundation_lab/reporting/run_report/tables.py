@@ -1,14 +1,14 @@
-"""The sections that show the tables of `analytics.run_tables.catalogue`."""
+"""The sections that show the tables of `analytics.summaries.catalogue`."""
 
 from __future__ import annotations
 
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
-from foundation_lab.analytics.description import empty_columns
-from foundation_lab.analytics.judging.run_verdicts import budget_table
-from foundation_lab.analytics.run_tables import catalogue
-from foundation_lab.analytics.run_tables.services.kinds import SERVICE_KINDS
+from foundation_lab.analytics.results.description import empty_columns
+from foundation_lab.analytics.summaries import catalogue
+from foundation_lab.analytics.summaries.services.kinds import SERVICE_KINDS
+from foundation_lab.analytics.verdicts.run_verdicts import budget_table
 from foundation_lab.documents.blocks import Paragraph, Role, Section
 from foundation_lab.experiments.impact.table import fault_sheet
 from foundation_lab.measures.metrics import KEY_PERCENTILES, LATENCY_COLUMNS, METRICS

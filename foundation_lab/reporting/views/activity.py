@@ -12,14 +12,14 @@ import polars as pl
 from foundation_lab.analytics.calls.groups import AGENTS, BALANCER, Group, balancers
 from foundation_lab.analytics.overview.levels import capacities
 from foundation_lab.analytics.streams.ledger import items_of
-from foundation_lab.analytics.usage.reading import Usage, is_too_large
+from foundation_lab.analytics.utilisation.reading import Usage, is_too_large
 from foundation_lab.measures.items import Items, State
-from foundation_lab.recording.call_roles import kinds_with_role, resource_kinds
-from foundation_lab.recording.fault_spans import fault_spans
-from foundation_lab.recording.spans import breaker_spans
+from foundation_lab.recording.calls.roles import kinds_with_role, resource_kinds
+from foundation_lab.recording.calls.unfinished import with_unfinished_calls
+from foundation_lab.recording.counts_over_time import breaker_spans
+from foundation_lab.recording.faults.periods import fault_spans
+from foundation_lab.recording.missing_data.unknown_outcomes import have_failed
 from foundation_lab.recording.storage.row_numbers import codes_among
-from foundation_lab.recording.unfinished_calls import with_unfinished_calls
-from foundation_lab.recording.unknown_outcomes import have_failed
 from foundation_lab.recording.work.kinds import REQUESTS, work_named
 from foundation_lab.telemetry.pattern import StoredName
 

@@ -12,14 +12,14 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 import numpy as np
 import polars as pl
 
-from foundation_lab.recording.calls import SCHEMA, first_with_same_id
+from foundation_lab.recording.calls.table import SCHEMA, first_with_same_id
 from foundation_lab.recording.in_code import Code
+from foundation_lab.recording.missing_data.unknown_outcomes import HAS_FAILED
 from foundation_lab.recording.storage.row_numbers import codes_of
 from foundation_lab.recording.texts.redaction import is_shown
 from foundation_lab.recording.traces.attribute_names import without_copies
 from foundation_lab.recording.traces.attributes import attribute_texts, with_routes
 from foundation_lab.recording.traces.trees import or_null, rows_of
-from foundation_lab.recording.unknown_outcomes import HAS_FAILED
 from foundation_lab.telemetry.masking import shown_value
 
 if TYPE_CHECKING:

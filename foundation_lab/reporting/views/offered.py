@@ -11,12 +11,12 @@ from typing import TYPE_CHECKING, Final
 import polars as pl
 
 from foundation_lab.analytics.overview.kinds import STREAM
-from foundation_lab.analytics.traces.requests import examples_of
-from foundation_lab.analytics.traces.waterfall import traces_of
-from foundation_lab.analytics.traces.wording import Narrator
+from foundation_lab.analytics.waterfalls.requests import examples_of
+from foundation_lab.analytics.waterfalls.waterfall import traces_of
+from foundation_lab.analytics.waterfalls.wording import Narrator
 from foundation_lab.charts.page.graphic import Graphic
 from foundation_lab.documents.blocks import Figure
-from foundation_lab.recording.calls import requests_among
+from foundation_lab.recording.calls.table import requests_among
 from foundation_lab.recording.recording import Recording
 from foundation_lab.reporting.findings.evidence import MOST_EVENTS
 from foundation_lab.reporting.views.listing import Entry, with_waterfalls

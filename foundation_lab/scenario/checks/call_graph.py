@@ -8,10 +8,15 @@ from collections.abc import Container, Mapping
 from functools import cached_property
 from typing import Final
 
-from foundation_lab.scenario.services.message_loops import shortest_cycle
-from foundation_lab.scenario.services.server import EndpointSpec, behind
-from foundation_lab.scenario.services.service import ServiceSection
-from foundation_lab.scenario.services.steps import EndpointStep, Steps, call_sites, own_seconds
+from foundation_lab.scenario.sections.services.message_loops import shortest_cycle
+from foundation_lab.scenario.sections.services.server import EndpointSpec, behind
+from foundation_lab.scenario.sections.services.service import ServiceSection
+from foundation_lab.scenario.sections.services.steps import (
+    EndpointStep,
+    Steps,
+    call_sites,
+    own_seconds,
+)
 
 _CERTAIN: Final = 1 - 1e-9
 """A mean number of recursive calls that counts as 1, allowing for rounding."""

@@ -11,9 +11,9 @@ from statistics import median
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from foundation_lab.scenario.checks.load_steps import occurrences
-from foundation_lab.scenario.schema.distributions import distribution
+from foundation_lab.scenario.sections.base.distributions import distribution
+from foundation_lab.scenario.sections.services.server import behind
 from foundation_lab.scenario.sections.workloads import ClosedLoopSpec
-from foundation_lab.scenario.services.server import behind
 from foundation_lab.simulation.engine import Simulation
 
 if TYPE_CHECKING:

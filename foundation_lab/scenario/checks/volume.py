@@ -10,17 +10,17 @@ from foundation_lab.scenario.checks import repetitions
 from foundation_lab.scenario.checks.call_graph import CallGraph
 from foundation_lab.scenario.checks.fault_growth import FEWER_TIMES, self_triggered
 from foundation_lab.scenario.checks.load_steps import load_factors, occurrences
-from foundation_lab.scenario.recorded_traffic.section import ReplaySpec
-from foundation_lab.scenario.schema.distributions import distribution
-from foundation_lab.scenario.schema.section import Section
+from foundation_lab.scenario.sections.base.distributions import distribution
+from foundation_lab.scenario.sections.base.section import Section
+from foundation_lab.scenario.sections.recorded_traffic.section import ReplaySpec
+from foundation_lab.scenario.sections.services.backend import BackendSpec
+from foundation_lab.scenario.sections.services.health import HealthMonitorSpec, WatchSpec
+from foundation_lab.scenario.sections.services.server import with_endpoints
 from foundation_lab.scenario.sections.workloads import (
     ClosedLoopSpec,
     TraceReplaySpec,
     UserSessionsSpec,
 )
-from foundation_lab.scenario.services.backend import BackendSpec
-from foundation_lab.scenario.services.health import HealthMonitorSpec, WatchSpec
-from foundation_lab.scenario.services.server import with_endpoints
 from foundation_lab.units.quantities import MOST_OBJECTS
 from foundation_lab.workloads.arrivals import (
     ConstantRate,

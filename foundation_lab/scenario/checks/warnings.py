@@ -13,21 +13,21 @@ from foundation_lab.scenario.checks.call_graph import CallGraph
 from foundation_lab.scenario.checks.fault_growth import is_unlimited
 from foundation_lab.scenario.checks.load_steps import power
 from foundation_lab.scenario.checks.volume import LARGE, call_rates, volumes
-from foundation_lab.scenario.schema.distributions import distribution
+from foundation_lab.scenario.sections.base.distributions import distribution
 from foundation_lab.scenario.sections.faults import LoadStepSpec, OnEventSpec
-from foundation_lab.scenario.services import kinds_with
-from foundation_lab.scenario.services.backend import FairSpec
-from foundation_lab.scenario.services.message_loops import message_loop
-from foundation_lab.scenario.services.server import with_endpoints
-from foundation_lab.scenario.services.steps import own_seconds
-from foundation_lab.simulation.ending.plausibility import starts_too_late
+from foundation_lab.scenario.sections.services import kinds_with
+from foundation_lab.scenario.sections.services.backend import FairSpec
+from foundation_lab.scenario.sections.services.message_loops import message_loop
+from foundation_lab.scenario.sections.services.server import with_endpoints
+from foundation_lab.scenario.sections.services.steps import own_seconds
+from foundation_lab.simulation.checks.plausibility import starts_too_late
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
     from foundation_lab.scenario.model import Scenario
+    from foundation_lab.scenario.sections.services.service import ServiceSection
     from foundation_lab.scenario.sections.workloads import WorkloadSpec
-    from foundation_lab.scenario.services.service import ServiceSection
 
     Targets = dict[str, ServiceSection]
 

@@ -1,4 +1,4 @@
-"""One module for each section of a scenario file, other than services and alerts.
+"""The sections of a scenario file, with one module or folder for each.
 
-Start with `workloads`.
+Start with `workloads`. `base` has the base class and the value types that they are built from.
 """

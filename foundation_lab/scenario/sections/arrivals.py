@@ -7,20 +7,20 @@ from typing import TYPE_CHECKING, Literal, Self, TypeAlias
 from pydantic import model_validator
 
 from foundation_lab.scenario.recorded import rows_of
-from foundation_lab.scenario.schema.derived import (
+from foundation_lab.scenario.sections.base.derived import (
     ValueSection,
     one_of,
     register_type,
     value_section,
 )
-from foundation_lab.scenario.schema.distributions import PositiveDuration
-from foundation_lab.scenario.schema.section import (
+from foundation_lab.scenario.sections.base.distributions import PositiveDuration
+from foundation_lab.scenario.sections.base.section import (
     Positive,
     PositiveSeconds,
     Seconds,
     Whole,
 )
-from foundation_lab.scenario.schema.table_section import (
+from foundation_lab.scenario.sections.base.table_section import (
     Content,
     FileName,
     TableSection,
@@ -31,7 +31,7 @@ from foundation_lab.workloads import arrivals, bursts, changing_rates
 if TYPE_CHECKING:
     from pathlib import Path
 
-    from foundation_lab.scenario.schema.table_section import Note
+    from foundation_lab.scenario.sections.base.table_section import Note
     from foundation_lab.workloads.arrivals import Arrivals
 
 register_type("PositiveDuration", PositiveDuration)
@@ -64,7 +64,7 @@ class FileArrivals(TimesSection):
 
     def read(self, path: Path, note: Note) -> ValueSection:
         """Return the arrivals in a file."""
-        from foundation_lab.scenario.schema import trace_files as traffic  # noqa: PLC0415  (polars is heavy)
+        from foundation_lab.scenario.sections.base import trace_files as traffic  # noqa: PLC0415  (polars is heavy)
 
         if self.holds == "timestamps":
             times = traffic.read_times(
@@ -143,7 +143,7 @@ class BootstrapArrivals(TimesSection):
 
     def read(self, path: Path, note: Note) -> BootstrapArrivals:
         """Return the arrivals with the sample from a file."""
-        from foundation_lab.scenario.schema import trace_files as traffic  # noqa: PLC0415  (polars is heavy)
+        from foundation_lab.scenario.sections.base import trace_files as traffic  # noqa: PLC0415  (polars is heavy)
 
         if self.holds == "gaps":
             gaps = traffic.read_gaps(

@@ -4,7 +4,7 @@ from types import new_class
 from typing import TYPE_CHECKING, TypeAlias
 
 from foundation_lab import faults
-from foundation_lab.scenario.schema.deferred import by_kind
+from foundation_lab.scenario.sections.base.deferred import by_kind
 from foundation_lab.scenario.sections.faults import (
     ClockSkewSpec,
     CrashSpec,

@@ -12,16 +12,16 @@ from pydantic import Field, ValidationInfo, field_validator, model_validator
 
 from foundation_lab import faults
 from foundation_lab.errors import UnknownName
-from foundation_lab.scenario.documents.diagnostics import DataPath, refuse
-from foundation_lab.scenario.schema.derived import Derived, ValueSection, one_of
-from foundation_lab.scenario.schema.distributions import PositiveDuration
-from foundation_lab.scenario.schema.section import (
+from foundation_lab.scenario.sections.base.derived import Derived, ValueSection, one_of
+from foundation_lab.scenario.sections.base.distributions import PositiveDuration
+from foundation_lab.scenario.sections.base.section import (
     Name,
     PositiveSeconds,
     Seconds,
     Target,
 )
-from foundation_lab.scenario.schema.table_section import tables_in
+from foundation_lab.scenario.sections.base.table_section import tables_in
+from foundation_lab.scenario.yaml.diagnostics import DataPath, refuse
 from foundation_lab.telemetry.event import Event, catalogue, fields_of
 from foundation_lab.telemetry.pattern import matcher
 from foundation_lab.units.formatting import joined

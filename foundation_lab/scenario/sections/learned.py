@@ -6,7 +6,7 @@ from typing import Annotated, Literal
 
 from pydantic import Field
 
-from foundation_lab.scenario.schema.section import (
+from foundation_lab.scenario.sections.base.section import (
     FromOne,
     Name,
     NotNegative,

@@ -6,8 +6,14 @@ from typing import Any, Self
 
 from pydantic import Field, model_validator
 
-from foundation_lab.scenario.documents.diagnostics import refuse
-from foundation_lab.scenario.schema.section import Between0And1, Many, Name, NonEmpty, Section
+from foundation_lab.scenario.sections.base.section import (
+    Between0And1,
+    Many,
+    Name,
+    NonEmpty,
+    Section,
+)
+from foundation_lab.scenario.yaml.diagnostics import refuse
 
 
 class SweepSpec(Section):

@@ -7,26 +7,30 @@ from typing import TYPE_CHECKING, Annotated, Any, Literal, Self, get_args
 
 from pydantic import Discriminator, Field, Tag, field_validator, model_validator
 
-from foundation_lab.scenario.documents.diagnostics import refuse, unknown
-from foundation_lab.scenario.recorded_traffic.section import ReplaySpec
-from foundation_lab.scenario.schema.deferred import Deferred
-from foundation_lab.scenario.schema.derived import register_type
-from foundation_lab.scenario.schema.distributions import (
+from foundation_lab.scenario.sections.arrivals import AnyArrivals
+from foundation_lab.scenario.sections.base.deferred import Deferred
+from foundation_lab.scenario.sections.base.derived import register_type
+from foundation_lab.scenario.sections.base.distributions import (
     Duration,
     PositiveDuration,
     can_exceed_zero,
     distribution,
 )
-from foundation_lab.scenario.schema.section import (
+from foundation_lab.scenario.sections.base.section import (
     Name,
     NonEmpty,
     Seconds,
     Section,
     Share,
 )
-from foundation_lab.scenario.schema.table_section import TimesSection
-from foundation_lab.scenario.schema.workload_section import Call, CallingSection, WorkloadSection
-from foundation_lab.scenario.sections.arrivals import AnyArrivals
+from foundation_lab.scenario.sections.base.table_section import TimesSection
+from foundation_lab.scenario.sections.base.workload_section import (
+    Call,
+    CallingSection,
+    WorkloadSection,
+)
+from foundation_lab.scenario.sections.recorded_traffic.section import ReplaySpec
+from foundation_lab.scenario.yaml.diagnostics import refuse, unknown
 from foundation_lab.tables.parse_options import ParseOptions
 from foundation_lab.workloads.closed_loop import ClosedLoop
 from foundation_lab.workloads.sessions import PageGraph, Sessions, Step
@@ -37,9 +41,9 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
     from pathlib import Path
 
-    from foundation_lab.scenario.documents.diagnostics import DataPath
-    from foundation_lab.scenario.schema.table_section import Note
-    from foundation_lab.scenario.schema.workload_section import Properties, Through
+    from foundation_lab.scenario.sections.base.table_section import Note
+    from foundation_lab.scenario.sections.base.workload_section import Properties, Through
+    from foundation_lab.scenario.yaml.diagnostics import DataPath
     from foundation_lab.simulation.engine import Simulation
 
 register_type("Arrivals", AnyArrivals)
@@ -233,7 +237,7 @@ class TraceReplaySpec(CallingSection, TimesSection, of=TraceReplay, without=("ro
 
     def read(self, path: Path, note: Note) -> TraceReplaySpec:
         """Return the replay with the rows from a file."""
-        from foundation_lab.scenario.schema import trace_files as traffic  # noqa: PLC0415  (polars is heavy)
+        from foundation_lab.scenario.sections.base import trace_files as traffic  # noqa: PLC0415  (polars is heavy)
 
         rows = traffic.read_trace(
             path,

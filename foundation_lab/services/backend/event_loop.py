@@ -14,11 +14,11 @@ from foundation_lab.faults import BASIC, Impairments
 from foundation_lab.services.backend.responder import Responder
 from foundation_lab.services.lease import evict
 from foundation_lab.services.service import Health
-from foundation_lab.simulation.invocation import error_name
+from foundation_lab.simulation.calls.invocation import error_name
 from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.simulation.open_work import stating_call
-from foundation_lab.simulation.queues.slots import Slots, Waiter
-from foundation_lab.simulation.queues.usage_log import UsageLog
+from foundation_lab.simulation.resources.slots import Slots, Waiter
+from foundation_lab.simulation.resources.usage_log import UsageLog
 from foundation_lab.telemetry import events
 from foundation_lab.telemetry.resource_facts import GRANTED, HOLDING, WITHDRAWN, ResourceFacts
 from foundation_lab.units.instants import lasts, reached

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from foundation_lab.errors import QueueFull, ServiceDown
 from foundation_lab.services.service import Health, Service
 from foundation_lab.simulation.component import Held
-from foundation_lab.simulation.queues.usage_log import UsageLog
+from foundation_lab.simulation.resources.usage_log import UsageLog
 
 if TYPE_CHECKING:
     from collections.abc import Collection
@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from foundation_lab.faults import Impairments
     from foundation_lab.services.timeout import AbandonedWork
     from foundation_lab.simulation.kernel.process import Process
-    from foundation_lab.simulation.queues.slots import Slots
+    from foundation_lab.simulation.resources.slots import Slots
 
 
 class Responder(Service):

@@ -29,8 +29,8 @@ from foundation_lab.services.policy import Classifier, Types, classifier
 from foundation_lab.services.retry.jitter import as_jitter
 from foundation_lab.services.service import CountingService, Health
 from foundation_lab.simulation.arguments import length
+from foundation_lab.simulation.calls.invocation import error_name, invoke
 from foundation_lab.simulation.component import Held
-from foundation_lab.simulation.invocation import error_name, invoke
 from foundation_lab.simulation.open_work import stating_call
 from foundation_lab.telemetry import events
 from foundation_lab.units.quantities import PositiveSeconds, Seconds, Whole, converts_arguments

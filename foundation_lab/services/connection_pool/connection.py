@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from foundation_lab.services.connection_pool.open_connections import OpenConnections
     from foundation_lab.simulation.component import Owner
     from foundation_lab.simulation.kernel.process import Process
-    from foundation_lab.simulation.queues.slots import Waiter
+    from foundation_lab.simulation.resources.slots import Waiter
 
 
 class Connection(Lease, eq=False, kw_only=True):

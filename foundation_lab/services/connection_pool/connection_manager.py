@@ -13,10 +13,10 @@ from foundation_lab.services.connection_pool.open_connections import OpenConnect
 from foundation_lab.services.connection_pool.options import Connecting, LinkCheck, PoolOptions
 from foundation_lab.services.lease import evict
 from foundation_lab.services.service import Health, Service
-from foundation_lab.simulation.invocation import error_name, invoke
+from foundation_lab.simulation.calls.invocation import error_name, invoke
 from foundation_lab.simulation.kernel.process import Process
 from foundation_lab.simulation.kernel.timer import Timer
-from foundation_lab.simulation.queues.usage_log import UsageLog
+from foundation_lab.simulation.resources.usage_log import UsageLog
 from foundation_lab.telemetry import events
 from foundation_lab.telemetry.resource_facts import HOLDING, ResourceFacts
 from foundation_lab.units.instants import passed

@@ -19,7 +19,7 @@ from foundation_lab.services.connection_pool.maintenance import (
     LinkAgeing,
     idle_beyond,
 )
-from foundation_lab.simulation.queues.slots import Slots
+from foundation_lab.simulation.resources.slots import Slots
 from foundation_lab.telemetry import events
 
 if TYPE_CHECKING:

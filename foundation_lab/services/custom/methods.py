@@ -8,7 +8,7 @@ from inspect import getattr_static, iscoroutinefunction, isfunction, isgenerator
 from typing import Any, Final
 
 from foundation_lab._user_code.bytecode import with_inner_code
-from foundation_lab.simulation.invocation import invoke
+from foundation_lab.simulation.calls.invocation import invoke
 from foundation_lab.simulation.kernel.process import Process
 from foundation_lab.simulation.kernel.service_calls import entrance
 

@@ -15,7 +15,7 @@ from simpy.events import Condition
 from foundation_lab.errors import BackendError, ServiceDown
 from foundation_lab.faults import Crash, Fault, Impairments, Outage
 from foundation_lab.faults.fault import Injection
-from foundation_lab.simulation.invocation import error_name, ignore_failure, waiting_for
+from foundation_lab.simulation.calls.invocation import error_name, ignore_failure, waiting_for
 from foundation_lab.simulation.kernel.process import Process
 from foundation_lab.simulation.kernel.service_calls import entrance
 from foundation_lab.simulation.kernel.timer import Timer

@@ -11,10 +11,10 @@ from simpy.resources.store import StoreGet
 
 from foundation_lab.services.custom.stacks import is_user_code, services_in
 from foundation_lab.simulation.kernel.events import Event
+from foundation_lab.simulation.kernel.frames import frames_of
 from foundation_lab.simulation.kernel.process import Process
 from foundation_lab.simulation.kernel.waiting import FutureEnd
-from foundation_lab.simulation.open_work import frames_of
-from foundation_lab.simulation.queues.slots import Slots, Waiter
+from foundation_lab.simulation.resources.slots import Slots, Waiter
 from foundation_lab.telemetry.real_threads import module_of
 
 _PLAIN_EVENTS: Final = (Event, simpy.Event)

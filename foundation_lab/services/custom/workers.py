@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Any
 import msgspec
 
 from foundation_lab.services.custom.stacks import is_user_code, services_in
-from foundation_lab.simulation.open_work import frames_of
+from foundation_lab.simulation.kernel.frames import frames_of
 from foundation_lab.units.instants import passed
 
 if TYPE_CHECKING:

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, Protocol
 from foundation_lab.errors import UnknownName
 from foundation_lab.services.policy import Classifier, classifier
 from foundation_lab.services.service import Health, Service
-from foundation_lab.simulation.invocation import invoke
+from foundation_lab.simulation.calls.invocation import invoke
 from foundation_lab.telemetry import events
 from foundation_lab.units.instants import reached
 from foundation_lab.units.quantities import (

@@ -14,13 +14,13 @@ from foundation_lab.services.policy import Classifier, classifier
 from foundation_lab.services.queue.message import begin_on_behalf, end_on_behalf
 from foundation_lab.services.service import Health, Service
 from foundation_lab.simulation.arguments import a_function, with_method
-from foundation_lab.simulation.ending.foreign import warn_if_foreign
-from foundation_lab.simulation.invocation import error_name, waiting_for
+from foundation_lab.simulation.calls.invocation import error_name, waiting_for
+from foundation_lab.simulation.checks.foreign import warn_if_foreign
 from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.simulation.kernel.waiting import Changes
 from foundation_lab.simulation.open_work import OpenItem, stating
-from foundation_lab.simulation.queues.slots import Slots
-from foundation_lab.simulation.queues.usage_log import Span
+from foundation_lab.simulation.resources.slots import Slots
+from foundation_lab.simulation.resources.usage_log import Span
 from foundation_lab.telemetry import events
 from foundation_lab.telemetry.resource_facts import BUFFERED, HOLDING
 from foundation_lab.units.instants import passed

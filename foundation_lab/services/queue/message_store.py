@@ -11,9 +11,9 @@ from typing import TYPE_CHECKING, Any
 
 from foundation_lab.services.queue.ordering import Ordering, ticket_of
 from foundation_lab.simulation.kernel.timer import Timer
-from foundation_lab.simulation.queues.fair import Backlogs, Fair
-from foundation_lab.simulation.queues.slots import Slots
-from foundation_lab.simulation.queues.usage_log import UsageLog
+from foundation_lab.simulation.resources.fair import Backlogs, Fair
+from foundation_lab.simulation.resources.slots import Slots
+from foundation_lab.simulation.resources.usage_log import UsageLog
 from foundation_lab.telemetry.resource_facts import WITHDRAWN
 
 if TYPE_CHECKING:
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from foundation_lab.services.queue.message import QueueMessage
     from foundation_lab.services.queue.ordering import Candidate
     from foundation_lab.simulation.engine import Simulation
-    from foundation_lab.simulation.queues.disciplines import QueueDiscipline
+    from foundation_lab.simulation.resources.disciplines import QueueDiscipline
 
 
 @dataclass(eq=False, slots=True)

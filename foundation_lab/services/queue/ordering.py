@@ -12,22 +12,22 @@ from typing import TYPE_CHECKING, Any, Final, NoReturn
 
 from simpy.events import PENDING
 
-from foundation_lab.simulation.queues.disciplines import (
+from foundation_lab.simulation.resources.disciplines import (
     Discipline,
     Fifo,
     Lifo,
     Ticket,
     for_one_queue,
 )
-from foundation_lab.simulation.queues.shedding import Shedding
+from foundation_lab.simulation.resources.shedding import Shedding
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from foundation_lab.services.queue.message import QueueMessage
     from foundation_lab.simulation.engine import Simulation
-    from foundation_lab.simulation.queues.disciplines import QueueDiscipline
-    from foundation_lab.simulation.queues.fair import Fair
+    from foundation_lab.simulation.resources.disciplines import QueueDiscipline
+    from foundation_lab.simulation.resources.fair import Fair
 
     Candidate = tuple[int, int, QueueMessage]
     """A message that can be delivered, after its priority and its place in the order of arrival."""

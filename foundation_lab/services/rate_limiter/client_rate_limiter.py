@@ -12,7 +12,7 @@ from foundation_lab.errors import CircuitOpen, DeadlinePassed, ServiceDown, Thro
 from foundation_lab.services.policy import Classifier, classifier
 from foundation_lab.services.rate_limiter.client_rate import ClientRate
 from foundation_lab.services.service import Service
-from foundation_lab.simulation.invocation import error_name, invoke
+from foundation_lab.simulation.calls.invocation import error_name, invoke
 from foundation_lab.telemetry import events
 
 if TYPE_CHECKING:

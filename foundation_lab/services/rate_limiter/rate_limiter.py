@@ -15,7 +15,7 @@ from foundation_lab.errors import RateLimited, ServiceDown
 from foundation_lab.services.rate_limiter.limits import Reserving
 from foundation_lab.services.service import Service
 from foundation_lab.simulation.arguments import a_function, length
-from foundation_lab.simulation.invocation import invoke
+from foundation_lab.simulation.calls.invocation import invoke
 from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.simulation.kernel.waiting import trigger
 from foundation_lab.simulation.open_work import stating_call

@@ -21,7 +21,7 @@ from foundation_lab.services.replica_set.scaling_rules import (
     Verdict,
 )
 from foundation_lab.services.service import Service
-from foundation_lab.simulation.ending.foreign import warn_if_foreign
+from foundation_lab.simulation.checks.foreign import warn_if_foreign
 from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.simulation.sums import sum_in_order
 from foundation_lab.telemetry import events

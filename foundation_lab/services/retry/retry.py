@@ -15,7 +15,7 @@ from foundation_lab.services.retry.budget import RetryBudget, as_budget, label_o
 from foundation_lab.services.retry.jitter import as_jitter
 from foundation_lab.services.service import CountingService
 from foundation_lab.simulation.arguments import with_method
-from foundation_lab.simulation.invocation import error_name, invoke
+from foundation_lab.simulation.calls.invocation import error_name, invoke
 from foundation_lab.simulation.kernel.timer import Deadline
 from foundation_lab.simulation.open_work import stating_call
 from foundation_lab.telemetry import events

@@ -12,7 +12,7 @@ from msgspec import Struct
 from foundation_lab.distributions.distribution import as_distribution
 from foundation_lab.errors import ConnectionReset, LoadShed
 from foundation_lab.services.lease import evict
-from foundation_lab.simulation.invocation import ignore_failure, invoke
+from foundation_lab.simulation.calls.invocation import ignore_failure, invoke
 from foundation_lab.simulation.kernel.process import ABANDONED, Process
 from foundation_lab.simulation.kernel.withdrawal import withdraw
 from foundation_lab.telemetry import events
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from foundation_lab.services.server.processor import Processor
     from foundation_lab.services.server.server import Server
     from foundation_lab.simulation.engine import Simulation
-    from foundation_lab.simulation.queues.slots import Waiter
+    from foundation_lab.simulation.resources.slots import Waiter
     from foundation_lab.units.quantities import Duration
 else:
     Server = Any  # msgspec evaluates the annotations of fields, and the module imports this one

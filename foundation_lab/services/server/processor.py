@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any
 from foundation_lab.services.backend.processor_sharing import Job, SharedCores
 from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.simulation.kernel.waiting import Progress
-from foundation_lab.simulation.queues.usage_log import UsageLog
+from foundation_lab.simulation.resources.usage_log import UsageLog
 from foundation_lab.telemetry.resource_facts import GRANTED, ResourceFacts
 from foundation_lab.units.instants import reached
 

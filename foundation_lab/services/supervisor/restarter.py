@@ -12,7 +12,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Protocol
 
 from foundation_lab.services.supervisor.restart_policy import SHUTDOWN
-from foundation_lab.simulation.invocation import error_name
+from foundation_lab.simulation.calls.invocation import error_name
 from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.telemetry import events
 from foundation_lab.units.instants import reached

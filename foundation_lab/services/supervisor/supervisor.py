@@ -21,7 +21,7 @@ from foundation_lab.services.supervisor.restart_policy import (
 )
 from foundation_lab.services.supervisor.restarter import CallQueue, Restarter, Termination
 from foundation_lab.simulation.arguments import one_of
-from foundation_lab.simulation.ending.foreign import warn_if_foreign
+from foundation_lab.simulation.checks.foreign import warn_if_foreign
 from foundation_lab.telemetry import events
 from foundation_lab.units.quantities import (
     PositiveSeconds,

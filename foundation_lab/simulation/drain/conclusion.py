@@ -5,7 +5,7 @@ task may have been about to be awaited. If either could matter, the simulation r
 except that no new fault starts.
 
 The run's result is captured beforehand, so its events stay the same. A model function is continued
-only with a `Permit`; see `experiments.containment`.
+only with a `Permit`; see `experiments.harness.containment`.
 """
 
 from __future__ import annotations
@@ -23,15 +23,15 @@ from foundation_lab.errors import ignoring_warnings
 from foundation_lab.output.reservation import at_first_interrupt, interrupts
 from foundation_lab.recording.aggregates.aggregates import Aggregates
 from foundation_lab.recording.aggregates.followed import condensed, unknown_in
-from foundation_lab.recording.followed_work import Estimate
+from foundation_lab.recording.manifest.followed_work import Estimate
 from foundation_lab.recording.work import suspects
 from foundation_lab.recording.work.estimates import NEEDS_FUNCTION
 from foundation_lab.recording.work.risky_faults import last_risk
+from foundation_lab.simulation.checks.model_call import current_call
 from foundation_lab.simulation.drain.engines import Engine
 from foundation_lab.simulation.drain.observer import Observer
 from foundation_lab.simulation.drain.phases import Phases
 from foundation_lab.simulation.drain.watchdog import Watchdog
-from foundation_lab.simulation.ending.model_call import current_call
 from foundation_lab.telemetry.application.ownership import Scope
 from foundation_lab.telemetry.events import fault, request
 from foundation_lab.units.instants import passed
@@ -40,7 +40,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Mapping, Sequence
     from contextlib import AbstractContextManager
 
-    from foundation_lab.recording.followed_work import FollowedWork
+    from foundation_lab.recording.manifest.followed_work import FollowedWork
     from foundation_lab.recording.recording import Recording
     from foundation_lab.recording.work.suspects import OpenGroup
     from foundation_lab.simulation.engine import Simulation

@@ -11,8 +11,10 @@ import simpy
 from simpy.events import Condition
 
 from foundation_lab._user_code.own_code import is_installed_file
-from foundation_lab.simulation.ending.active_requests import busy_ids
+from foundation_lab.simulation.active_requests import busy_ids
+from foundation_lab.simulation.coroutines import describe_wait
 from foundation_lab.simulation.kernel.event_queue import PRIORITY
+from foundation_lab.simulation.kernel.frames import frames_awaiting, frames_of
 from foundation_lab.simulation.kernel.instant_hooks import is_alive, next_instant
 from foundation_lab.simulation.kernel.process import Process
 from foundation_lab.simulation.kernel.run_loop import PROGRESS_EVERY
@@ -24,8 +26,7 @@ from foundation_lab.simulation.kernel.waiting import (
     blocked,
     describe_event,
 )
-from foundation_lab.simulation.open_work import frames_of
-from foundation_lab.simulation.termination import close_all
+from foundation_lab.simulation.kill_owned import close_all
 from foundation_lab.telemetry.context import Context
 from foundation_lab.units.instants import passed
 
@@ -34,7 +35,7 @@ if TYPE_CHECKING:
     from types import FrameType
 
     from foundation_lab.simulation.engine import Simulation
-    from foundation_lab.simulation.simpy_models.run import Run
+    from foundation_lab.simulation.simpy_recording.run import Run
     from foundation_lab.telemetry.bus import Telemetry
     from foundation_lab.telemetry.pattern import EventName
     from foundation_lab.telemetry.record import Record
@@ -215,8 +216,6 @@ class Engine:
         elif isinstance(worker, simpy.Process):
             words = describe_event(worker.target)
         else:
-            from foundation_lab.simulation.asyncio_loop.tasks import describe_wait  # noqa: PLC0415  (asyncio is slow to load)
-
             words = describe_wait(worker)
         words = words.partition(" (capacity")[0]  # a list of all holders follows
         return f"{words}, in `{function}`" if function else words
@@ -258,7 +257,7 @@ class PlainEngine(Engine):
     @contextmanager
     def reopened(self) -> Iterator[None]:
         """Let the model emit its spans again."""
-        from foundation_lab.simulation.simpy_models.block import resumed  # noqa: PLC0415  (slow to load)
+        from foundation_lab.simulation.simpy_recording.block import resumed  # noqa: PLC0415  (slow to load)
 
         with super().reopened(), self.bus._reopened(), resumed(self._run):
             yield
@@ -333,7 +332,5 @@ def _awaited_by(worker: Any) -> Any:
 def _frames_of(worker: Any) -> list[FrameType]:
     """Return the frames in which a worker is suspended, the outermost first."""
     if not isinstance(worker, simpy.Process):
-        from foundation_lab.simulation.asyncio_loop.tasks import _frames  # noqa: PLC0415  (asyncio is slow to load)
-
-        return list(_frames(worker.get_coro()))
+        return list(frames_awaiting(worker.get_coro()))
     return frames_of(worker)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
-from foundation_lab.recording.calls import call_ends
+from foundation_lab.recording.calls.table import call_ends
 from foundation_lab.recording.work.from_aggregates import (
     AGENT_MESSAGES,
     MESSAGES,

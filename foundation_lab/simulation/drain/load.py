@@ -10,7 +10,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Final
 
 from foundation_lab.measures.backlog import SMALLEST_BACKLOG
-from foundation_lab.recording.calls import call_ends
+from foundation_lab.recording.calls.table import call_ends
 from foundation_lab.simulation.open_work import callers_of
 from foundation_lab.telemetry.event import catalogue
 from foundation_lab.telemetry.events import queue
@@ -18,7 +18,7 @@ from foundation_lab.telemetry.resource_facts import WAITING
 from foundation_lab.units.instants import passed
 
 if TYPE_CHECKING:
-    from foundation_lab.recording.schema import Facts
+    from foundation_lab.recording.manifest.schema import Facts
     from foundation_lab.simulation.drain.engines import Engine
     from foundation_lab.simulation.drain.workers import Workers
     from foundation_lab.telemetry.record import Record

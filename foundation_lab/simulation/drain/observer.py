@@ -10,9 +10,9 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 from foundation_lab.recording.aggregates.aggregates import Aggregates
-from foundation_lab.recording.calls import call_ends, failure_of_call
-from foundation_lab.recording.described import is_described
-from foundation_lab.recording.followed_work import FollowedWork
+from foundation_lab.recording.calls.table import call_ends, failure_of_call
+from foundation_lab.recording.causes.request_attributes import is_described
+from foundation_lab.recording.manifest.followed_work import FollowedWork
 from foundation_lab.recording.work import from_aggregates, kinds
 from foundation_lab.recording.work.follower import End, Follower
 from foundation_lab.recording.work.from_aggregates import AGENT_MESSAGES, JOBS, MESSAGES, SESSIONS
@@ -28,7 +28,7 @@ from foundation_lab.units.instants import passed
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
-    from foundation_lab.recording.followed_work import Failure, StateName
+    from foundation_lab.recording.manifest.followed_work import Failure, StateName
     from foundation_lab.recording.recording import Recording
     from foundation_lab.recording.work.follower import Finale
     from foundation_lab.recording.work.from_aggregates import Trail

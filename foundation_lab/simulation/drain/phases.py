@@ -20,7 +20,7 @@ from foundation_lab.units.instants import passed
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
-    from foundation_lab.recording.schema import Facts
+    from foundation_lab.recording.manifest.schema import Facts
     from foundation_lab.simulation.drain.engines import Engine
     from foundation_lab.simulation.drain.observer import Observer
 

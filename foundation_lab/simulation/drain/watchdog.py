@@ -19,13 +19,13 @@ import time
 from contextlib import suppress
 from typing import TYPE_CHECKING, Final, Self
 
-from foundation_lab.simulation.patching.originals import (
+from foundation_lab.telemetry.real_threads import (
+    RealLock,
     acquire_really,
-    c_api,
     new_lock,
     start_thread,
+    this_thread,
 )
-from foundation_lab.telemetry.real_threads import RealLock, this_thread
 
 if TYPE_CHECKING:
     from foundation_lab.simulation.drain.engines import Engine
@@ -131,10 +131,10 @@ class Watchdog:
 
 
 def _raise_in(thread: int) -> None:
-    from ctypes import c_ulong, py_object  # noqa: PLC0415  (not in every build of Python)
+    from ctypes import c_ulong, py_object, pythonapi  # noqa: PLC0415  (not in every build of Python)
 
     # Indexing finds the real function, even if virtual time has replaced the attribute.
-    c_api["PyThreadState_SetAsyncExc"](c_ulong(thread), py_object(_Halt))
+    pythonapi["PyThreadState_SetAsyncExc"](c_ulong(thread), py_object(_Halt))
 
 
 def _cost_of_loops() -> float:

@@ -55,9 +55,12 @@ _NAP_OF_A_BUSY_MODEL: Final = 0.25
 """A model that computes or imports at one instant gets longer, but not for ever: it may poll."""
 
 _OWN_CODE: Final = ("foundation_lab.", "simpy.")
-_WAITING_CODE: Final = (
-    "foundation_lab.simulation.asyncio_loop.",
-    "foundation_lab.simulation.patching.",
+_WAITING_CODE: Final = tuple(
+    f"foundation_lab.virtual_runtime.{folder}."
+    for folder in (
+        *("asyncio_loop", "clocks", "network", "patching"),
+        *("real_io", "real_threads", "tasks"),
+    )
 )
 
 

@@ -15,10 +15,10 @@ from typing import Any, ClassVar, Final, Self
 
 from foundation_lab.errors import UnknownName
 from foundation_lab.telemetry.event import Event, Field, catalogue, fields_of
-from foundation_lab.telemetry.metrics.expression import Call, Names, Operators
-from foundation_lab.telemetry.metrics.notation import METRIC_NAME, Duration
-from foundation_lab.telemetry.metrics.selector import Selector, Window, selector
 from foundation_lab.telemetry.pattern import declared_class, full_name
+from foundation_lab.telemetry.promql.expression import Call, Names, Operators
+from foundation_lab.telemetry.promql.notation import METRIC_NAME, Duration
+from foundation_lab.telemetry.promql.selector import Selector, Window, selector
 from foundation_lab.units.quantities import plain, seconds
 
 

@@ -7,13 +7,10 @@ from types import CoroutineType, GeneratorType
 from typing import TYPE_CHECKING, Any, Self
 
 from foundation_lab.testing.audit_notes import note_open_end
-from foundation_lab.testing.configuration import DEFAULT_WITHIN
-from foundation_lab.testing.expecting.listener import Listener
-from foundation_lab.testing.expecting.pending import begin_to_wait, stop_waiting
-from foundation_lab.testing.following.application import PAUSE
-from foundation_lab.testing.following.instant_hooks import Window
-from foundation_lab.testing.following.real_time import real_time_of
-from foundation_lab.testing.following.run_until import (
+from foundation_lab.testing.clocks.application import PAUSE
+from foundation_lab.testing.clocks.instant_hooks import Window
+from foundation_lab.testing.clocks.real_time import real_time_of
+from foundation_lab.testing.clocks.run_until import (
     DONE,
     Ending,
     advance,
@@ -31,6 +28,9 @@ from foundation_lab.testing.following.run_until import (
     thread_of,
     waits_later,
 )
+from foundation_lab.testing.configuration import DEFAULT_WITHIN
+from foundation_lab.testing.expecting.listener import Listener
+from foundation_lab.testing.expecting.pending import begin_to_wait, stop_waiting
 from foundation_lab.testing.formatting import seconds
 from foundation_lab.testing.past_events import now_in_test
 from foundation_lab.testing.vacuity.activity import doubt_about_result
@@ -46,9 +46,9 @@ if TYPE_CHECKING:
     from foundation_lab.simulation.engine import Simulation
     from foundation_lab.simulation.kernel.process import Process
     from foundation_lab.telemetry.record import Record
+    from foundation_lab.testing.clocks.missed_events import Doubt
     from foundation_lab.testing.expecting.expected_event import Wanted
     from foundation_lab.testing.expecting.history import Mark
-    from foundation_lab.testing.following.missed_events import Doubt
 
 
 class Expectation(Listener):

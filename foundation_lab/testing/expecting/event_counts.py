@@ -11,6 +11,8 @@ from foundation_lab.telemetry.application import EMITTING
 from foundation_lab.telemetry.pattern import EventName
 from foundation_lab.telemetry.record import Record
 from foundation_lab.testing.audit_notes import note_open_end
+from foundation_lab.testing.clocks.real_time import Stopwatch, real_time_of
+from foundation_lab.testing.clocks.run_until import Ending
 from foundation_lab.testing.configuration import current
 from foundation_lab.testing.expecting.block import Expectation
 from foundation_lab.testing.expecting.expected_event import Wanted, wanted_event
@@ -25,8 +27,6 @@ from foundation_lab.testing.expecting.history import Mark
 from foundation_lab.testing.expecting.listener import Listener
 from foundation_lab.testing.expecting.pending import is_kept
 from foundation_lab.testing.expecting.whole_spans import TAKEN_ONCE, WholeSpans
-from foundation_lab.testing.following.real_time import Stopwatch, real_time_of
-from foundation_lab.testing.following.run_until import Ending
 from foundation_lab.testing.formatting import describe_record, record_lines
 from foundation_lab.testing.past_events import now_in_test
 from foundation_lab.testing.vacuity.dead_work import question_absence

@@ -8,6 +8,9 @@ from typing import Self
 
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.telemetry.record import Record
+from foundation_lab.testing.clocks.missed_events import Doubt
+from foundation_lab.testing.clocks.real_time import LATE_IN_REAL_TIME, Stopwatch
+from foundation_lab.testing.clocks.run_until import Ending
 from foundation_lab.testing.expecting.block import Expectation
 from foundation_lab.testing.expecting.failure_message import (
     compose,
@@ -18,9 +21,6 @@ from foundation_lab.testing.expecting.failure_message import (
 )
 from foundation_lab.testing.expecting.history import Mark
 from foundation_lab.testing.expecting.steps import Rules, Search, SequenceStep
-from foundation_lab.testing.following.missed_events import Doubt
-from foundation_lab.testing.following.real_time import LATE_IN_REAL_TIME, Stopwatch
-from foundation_lab.testing.following.run_until import Ending
 from foundation_lab.testing.formatting import describe_record, record_lines
 from foundation_lab.testing.past_events import now_in_test, past_records
 from foundation_lab.testing.vacuity.vacuous import warn_of

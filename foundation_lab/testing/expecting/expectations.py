@@ -22,6 +22,7 @@ from typing import Any
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.telemetry.pattern import EventName
 from foundation_lab.telemetry.record import Record
+from foundation_lab.testing.clocks.run_until import require_seconds
 from foundation_lab.testing.configuration import DEFAULT_WITHIN
 from foundation_lab.testing.expecting.event_counts import (
     CountExpectation,
@@ -33,7 +34,6 @@ from foundation_lab.testing.expecting.event_sequences import SequenceExpectation
 from foundation_lab.testing.expecting.expected_event import wanted_event
 from foundation_lab.testing.expecting.history import Mark
 from foundation_lab.testing.expecting.steps import ORDERS, Order, Rules, Step, as_step
-from foundation_lab.testing.following.run_until import require_seconds
 from foundation_lab.units.quantities import Seconds
 
 

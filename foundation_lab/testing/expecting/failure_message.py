@@ -11,9 +11,9 @@ from typing import TYPE_CHECKING
 
 from foundation_lab.errors import nearest
 from foundation_lab.telemetry.event import catalogue
+from foundation_lab.testing.clocks.run_until import is_of_a_suite
 from foundation_lab.testing.configuration import current
 from foundation_lab.testing.expecting.expected_event import ABSENT
-from foundation_lab.testing.following.run_until import is_of_a_suite
 from foundation_lab.testing.formatting import (
     describe_differences,
     describe_got,
@@ -30,7 +30,7 @@ from foundation_lab.testing.past_events import (
     now_in_test,
     past_records,
 )
-from foundation_lab.testing.trial import command, command_for
+from foundation_lab.testing.trials.trial import command, command_for
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
@@ -38,8 +38,8 @@ if TYPE_CHECKING:
 
     from foundation_lab.simulation.engine import Simulation
     from foundation_lab.telemetry.record import Record
+    from foundation_lab.testing.clocks.run_until import Ending
     from foundation_lab.testing.expecting.expected_event import Wanted
-    from foundation_lab.testing.following.run_until import Ending
 
 EXCERPT = 10
 """The last events that a failure message lists, so that it fits on a screen."""

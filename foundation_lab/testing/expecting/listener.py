@@ -10,14 +10,13 @@ from typing import TYPE_CHECKING, Any, Self
 
 from foundation_lab.errors import DoubtfulRuntimeWarning, is_strict, warn
 from foundation_lab.telemetry.application import receiver, receiving
-from foundation_lab.testing import thread_origins
+from foundation_lab.testing.clocks import crashes, thread_origins
+from foundation_lab.testing.clocks.application import Application
+from foundation_lab.testing.clocks.missed_events import TEST_CALLS, Doubt
+from foundation_lab.testing.clocks.real_work import stray_thread
 from foundation_lab.testing.enum_trial import EnumTrial
 from foundation_lab.testing.expecting.history import sequence_at
 from foundation_lab.testing.expecting.pending import attempt
-from foundation_lab.testing.following import crashes
-from foundation_lab.testing.following.application import Application
-from foundation_lab.testing.following.missed_events import TEST_CALLS, Doubt
-from foundation_lab.testing.following.real_work import stray_thread
 from foundation_lab.testing.past_events import past_records, timed_in_test
 from foundation_lab.testing.vacuity.activity import Period, unstarted_calls
 from foundation_lab.testing.vacuity.guard import warn_if_vacuous

@@ -15,9 +15,9 @@ import msgspec
 
 from foundation_lab.telemetry.pattern import EventName
 from foundation_lab.telemetry.record import Record
+from foundation_lab.testing.clocks.run_until import require_seconds
 from foundation_lab.testing.expecting.expected_event import Wanted, wanted_event
 from foundation_lab.testing.expecting.whole_spans import TAKEN_ONCE, WholeSpans
-from foundation_lab.testing.following.run_until import require_seconds
 from foundation_lab.testing.formatting import describe_wanted
 from foundation_lab.units.quantities import Seconds
 

@@ -9,11 +9,11 @@ from typing import TYPE_CHECKING, Any, Final, Self
 from weakref import WeakKeyDictionary
 
 from foundation_lab.errors import UnknownName
-from foundation_lab.experiments.arguments import without_keys
-from foundation_lab.recording.schema import UNDECIDED
-from foundation_lab.simulation.ending.ending import Breach
+from foundation_lab.experiments.harness.arguments import without_keys
+from foundation_lab.recording.manifest.schema import UNDECIDED
+from foundation_lab.simulation.calls.invocation import error_name
+from foundation_lab.simulation.checks.end_of_run import Breach
 from foundation_lab.simulation.engine import Simulation
-from foundation_lab.simulation.invocation import error_name
 from foundation_lab.telemetry.events.history import (
     DEFAULT_NAME,
     FURTHER_RESULTS,

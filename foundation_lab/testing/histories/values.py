@@ -15,7 +15,7 @@ from enum import Enum
 from types import BuiltinFunctionType, FunctionType
 from typing import Any, Final
 
-from foundation_lab.experiments.arguments import (
+from foundation_lab.experiments.harness.arguments import (
     fields_of_record,
     inner_name,
     noted,

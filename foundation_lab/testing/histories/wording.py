@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from foundation_lab.recording.possible_results import possible_text
+from foundation_lab.recording.texts.possible_results import possible_text
 from foundation_lab.units.formatting import count_text
 
 if TYPE_CHECKING:

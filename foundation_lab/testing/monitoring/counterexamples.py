@@ -7,8 +7,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from foundation_lab.experiments.arguments import noted, secrets_in
-from foundation_lab.simulation.ending.ending import Breach
+from foundation_lab.experiments.harness.arguments import noted, secrets_in
+from foundation_lab.simulation.checks.end_of_run import Breach
 from foundation_lab.telemetry.event import NAMESPACE
 from foundation_lab.units.formatting import first_few, printable
 

@@ -14,13 +14,13 @@ from foundation_lab.recording.replay import records
 from foundation_lab.telemetry.application import EMITTING, receiver, receiving
 from foundation_lab.telemetry.pattern import StoredName, class_of_table
 from foundation_lab.testing.audit_notes import note_open_end
+from foundation_lab.testing.clocks.missed_events import Doubt
+from foundation_lab.testing.clocks.real_time import LATE_IN_REAL_TIME, Stopwatch, real_time_of
 from foundation_lab.testing.enum_trial import EnumTrial
 from foundation_lab.testing.expecting.expected_event import Wanted, may_be_own
 from foundation_lab.testing.expecting.failure_message import compose, describe_simulation
 from foundation_lab.testing.expecting.listener import free_id
 from foundation_lab.testing.expecting.pending import attempt, gather, is_kept, keep
-from foundation_lab.testing.following.missed_events import Doubt
-from foundation_lab.testing.following.real_time import LATE_IN_REAL_TIME, Stopwatch, real_time_of
 from foundation_lab.testing.formatting import record_lines
 from foundation_lab.testing.monitoring.counterexamples import breach_of
 from foundation_lab.testing.monitoring.machines import Never
@@ -36,9 +36,9 @@ from foundation_lab.units.quantities import seconds as length_of_time
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
-    from foundation_lab.recording.inputs import DataPath
+    from foundation_lab.recording.inputs.opening import DataPath
     from foundation_lab.recording.recording import Recording
-    from foundation_lab.simulation.ending.ending import Breach
+    from foundation_lab.simulation.checks.end_of_run import Breach
     from foundation_lab.simulation.engine import Simulation
     from foundation_lab.telemetry.record import Invariant, Record
     from foundation_lab.testing.monitoring.machines import Machine, Property, Verdict
@@ -474,7 +474,7 @@ def judge(
         >>> _ = sim.telemetry.emit("shop.placed")
         >>> judge(sim.recording, never("shop.lost")).check()
     """
-    from foundation_lab.recording.inputs import opened  # noqa: PLC0415  (imports polars)
+    from foundation_lab.recording.inputs.opening import opened  # noqa: PLC0415  (imports polars)
 
     recording = opened(recording)
     _some(properties)

@@ -12,9 +12,9 @@ from typing import Any
 
 from foundation_lab.telemetry.pattern import EventName
 from foundation_lab.telemetry.record import Invariant, Record
+from foundation_lab.testing.clocks.run_until import require_seconds
 from foundation_lab.testing.expecting.expected_event import wanted_later
 from foundation_lab.testing.expecting.steps import Step, as_step
-from foundation_lab.testing.following.run_until import require_seconds
 from foundation_lab.testing.monitoring.machines import (
     Always,
     Eventually,

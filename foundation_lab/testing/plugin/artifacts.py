@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from foundation_lab.output.reservation import expanded
-from foundation_lab.testing.trial import command_for
+from foundation_lab.testing.trials.trial import command_for
 
 if TYPE_CHECKING:
     import pytest

@@ -35,7 +35,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias
 import pytest
 
 from foundation_lab.errors import TEST_WATCHERS, DoubtfulResult
-from foundation_lab.testing.plugin.repetitions import BENCH
+from foundation_lab.testing.pytest_runs.repetitions import BENCH
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator, Iterable

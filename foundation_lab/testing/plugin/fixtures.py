@@ -12,11 +12,11 @@ import pytest
 
 from foundation_lab.errors import DoubtfulRuntimeWarning, warn
 from foundation_lab.testing.objectives import warn_of_objectives
-from foundation_lab.testing.plugin.hanging import watch
-from foundation_lab.testing.plugin.internals import why_no_fixtures
-from foundation_lab.testing.plugin.name_conflicts import is_needed_only_by, uses_our_fixture
-from foundation_lab.testing.plugin.plan import BOUND, runs_unchanged, start_of
-from foundation_lab.testing.plugin.repetitions import bench_of
+from foundation_lab.testing.pytest_runs.internals import why_no_fixtures
+from foundation_lab.testing.pytest_runs.name_conflicts import is_needed_only_by, uses_our_fixture
+from foundation_lab.testing.pytest_runs.plan import BOUND, runs_unchanged, start_of
+from foundation_lab.testing.pytest_runs.real_time_limit import watch
+from foundation_lab.testing.pytest_runs.repetitions import bench_of
 
 if TYPE_CHECKING:
     from collections.abc import Generator, Iterator
@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from foundation_lab.testing.clock_and_events import Clock, Events
     from foundation_lab.testing.histories.history import History
     from foundation_lab.testing.monitoring.monitors import Monitor
-    from foundation_lab.testing.plugin.repetitions import Bench
+    from foundation_lab.testing.pytest_runs.repetitions import Bench
 
 
 @pytest.fixture
@@ -46,8 +46,8 @@ def sim(request: pytest.FixtureRequest) -> Generator[Simulation, None, None]:
 def _shared_simulation(
     request: pytest.FixtureRequest, bench: Bench, simulation: Simulation
 ) -> Iterator[Simulation]:
+    from foundation_lab.testing.clocks.real_time import real_time_of  # noqa: PLC0415  (as the others)
     from foundation_lab.testing.expecting.pending import collecting_monitors  # noqa: PLC0415  (as the others)
-    from foundation_lab.testing.following.real_time import real_time_of  # noqa: PLC0415  (as the others)
     from foundation_lab.testing.past_events import forget_the_past  # noqa: PLC0415  (heavy)
 
     forget_the_past(simulation)
@@ -65,10 +65,10 @@ def _shared_simulation(
 
 
 def _own_simulation(request: pytest.FixtureRequest, bench: Bench) -> Iterator[Simulation]:
-    from foundation_lab.simulation.asyncio_loop.blocking import refuse_blocking_clients  # noqa: PLC0415  (as the others)
     from foundation_lab.telemetry.application import receiving  # noqa: PLC0415  (as the others)
+    from foundation_lab.testing.clocks.real_time import real_time_of  # noqa: PLC0415  (as the others)
     from foundation_lab.testing.expecting.pending import collecting_monitors  # noqa: PLC0415  (as the others)
-    from foundation_lab.testing.following.real_time import real_time_of  # noqa: PLC0415  (as the others)
+    from foundation_lab.virtual_runtime.tasks.blocking import refuse_blocking_clients  # noqa: PLC0415  (as the others)
 
     order = None if bench.run is None else bench.run.order
     name, failures = request.node.nodeid, bench.plan.failures
@@ -145,7 +145,7 @@ def _watching_calls(simulation: Simulation, item: Any) -> Iterator[None]:
 
 
 def _warn_of_defects(simulation: Simulation, item: Any) -> None:
-    from foundation_lab.simulation.ending.ending import warn_of_defects  # noqa: PLC0415  (heavy)
+    from foundation_lab.simulation.checks.end_of_run import warn_of_defects  # noqa: PLC0415  (heavy)
     from foundation_lab.testing.vacuity.vacuous import UnstartedCall  # noqa: PLC0415  (as the others)
 
     defects = simulation._ending.conclude()
@@ -162,10 +162,10 @@ def _warn_of_defects(simulation: Simulation, item: Any) -> None:
 
 def _clocks_of(item: pytest.Item) -> AbstractContextManager[None]:
     """Return the block in which a test's own code is as far ahead as its simulation will be."""
-    has_shown_a_time = "foundation_lab.simulation.asyncio_loop.clocks.clock" in sys.modules
+    has_shown_a_time = "foundation_lab.virtual_runtime.clocks.clock" in sys.modules
     if not has_shown_a_time or uses_our_fixture(item, "virtual_time"):
         return nullcontext()
-    from foundation_lab.simulation.asyncio_loop.clocks.preparation import clocks_of_a_test  # noqa: PLC0415  (heavy)
+    from foundation_lab.virtual_runtime.clocks.preparation import clocks_of_a_test  # noqa: PLC0415  (heavy)
 
     return clocks_of_a_test()
 

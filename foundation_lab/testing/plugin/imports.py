@@ -18,13 +18,13 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from foundation_lab.testing.plugin.internals import skip_rewriting
-from foundation_lab.testing.plugin.plan import is_virtual
+from foundation_lab.testing.pytest_runs.internals import skip_rewriting
+from foundation_lab.testing.pytest_runs.plan import is_virtual
 
 if TYPE_CHECKING:
     from collections.abc import Generator
 
-_OF_EVERY_TEST = ("testing.watchdog", "testing.exploring.schedules", "testing.race_search.hangs")
+_OF_EVERY_TEST = ("testing.watchdog", "testing.trials.schedules", "testing.pytest_runs.hangs")
 
 
 def pytest_addhooks(pluginmanager: pytest.PytestPluginManager) -> None:

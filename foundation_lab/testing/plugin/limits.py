@@ -14,11 +14,11 @@ from types import CodeType, FunctionType
 from typing import Final
 
 from foundation_lab._user_code.bytecode import with_inner_code
-from foundation_lab.simulation.asyncio_loop.limits import MET, Limit
-from foundation_lab.simulation.asyncio_loop.tasks import ASYNCIO, OURS
-from foundation_lab.simulation.patching.dispatch import reaches_every_reference
-from foundation_lab.simulation.patching.originals import TOOLS
 from foundation_lab.units.formatting import first_few
+from foundation_lab.virtual_runtime.limits import MET, Limit
+from foundation_lab.virtual_runtime.patching.dispatch import reaches_every_reference
+from foundation_lab.virtual_runtime.patching.originals import TOOLS
+from foundation_lab.virtual_runtime.tasks.tasks import ASYNCIO, OURS
 from foundation_lab.virtual_runtime.threads.leftovers import LEFTOVERS
 from foundation_lab.virtual_runtime.threads.locks import VirtualLock
 from foundation_lab.virtual_runtime.threads.scheduler import _SCHEDULERS, ENDED

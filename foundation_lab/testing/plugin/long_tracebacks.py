@@ -7,7 +7,7 @@ from itertools import pairwise
 from pathlib import PurePath
 from typing import TYPE_CHECKING, Final
 
-from foundation_lab.testing.plugin.internals import prepend_to_traceback
+from foundation_lab.testing.pytest_runs.internals import prepend_to_traceback
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -11,18 +11,18 @@ import pytest
 
 from foundation_lab._user_code.tracebacks import chain_of, hide_our_frames
 from foundation_lab.errors import TEST_FILTERS
-from foundation_lab.testing import thread_origins
+from foundation_lab.testing.clocks import thread_origins
 from foundation_lab.testing.expecting.pending import Attempt, begin_attempt
 from foundation_lab.testing.plugin.comparisons import IS_FAR_OFF
 from foundation_lab.testing.plugin.doubts import Doubted
-from foundation_lab.testing.plugin.internals import why_no_rounds
 from foundation_lab.testing.plugin.long_tracebacks import put_reason_first
-from foundation_lab.testing.plugin.name_conflicts import (
+from foundation_lab.testing.pytest_runs.internals import why_no_rounds
+from foundation_lab.testing.pytest_runs.name_conflicts import (
     options_of_a_rerun,
     requested_fixtures,
     uses_our_fixture,
 )
-from foundation_lab.testing.plugin.plan import (
+from foundation_lab.testing.pytest_runs.plan import (
     asks_for_real_time,
     budget_of,
     is_marked_for_search,
@@ -33,15 +33,15 @@ from foundation_lab.testing.plugin.plan import (
     runs_unchanged,
     uses_simulation,
 )
-from foundation_lab.testing.plugin.repetitions import BENCH, bench_of
-from foundation_lab.testing.plugin.search_summary import summary_lines
+from foundation_lab.testing.pytest_runs.repetitions import BENCH, bench_of
+from foundation_lab.testing.races.summary import summary_lines
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator, Iterator
 
     from foundation_lab.simulation.engine import Simulation
-    from foundation_lab.testing.plugin.plan import Plan
-    from foundation_lab.testing.plugin.repetitions import Bench
+    from foundation_lab.testing.pytest_runs.plan import Plan
+    from foundation_lab.testing.pytest_runs.repetitions import Bench
 
 _ATTEMPT = pytest.StashKey[Attempt]()
 _HAS_BEGUN = pytest.StashKey[bool]()
@@ -91,23 +91,23 @@ def _runner_of(item: pytest.Item, plan: Plan) -> Callable[[Any, Plan, Any], None
     config = item.config
     kept = config.getoption("--lab-keep")
     if kept is not None:
-        from foundation_lab.testing.plugin.sweeps import run_and_keep  # noqa: PLC0415
+        from foundation_lab.testing.pytest_runs.sweeps import run_and_keep  # noqa: PLC0415
 
         return partial(run_and_keep, folder=kept)
     if config.getoption("--lab-check-determinism"):
-        from foundation_lab.testing.plugin.determinism.checks import check  # noqa: PLC0415
+        from foundation_lab.testing.pytest_runs.determinism.checks import check  # noqa: PLC0415
 
         return check
     if config.getoption("--lab-flaky"):
-        from foundation_lab.testing.plugin.determinism.checks import examine  # noqa: PLC0415
+        from foundation_lab.testing.pytest_runs.determinism.checks import examine  # noqa: PLC0415
 
         return examine
     if (plan.search or plan.points) and isinstance(item, pytest.Function):
-        from foundation_lab.testing.plugin.searches import replay, search  # noqa: PLC0415
+        from foundation_lab.testing.races.item_search import replay, search  # noqa: PLC0415
 
         return replay if plan.points else search
     if len(plan.trials) > 1 or _needs_a_round(item, plan):
-        from foundation_lab.testing.plugin.sweeps import sweep  # noqa: PLC0415
+        from foundation_lab.testing.pytest_runs.sweeps import sweep  # noqa: PLC0415
 
         return sweep
     return None
@@ -121,7 +121,7 @@ def _before_the_first_test(session: pytest.Session) -> None:
     config = session.config
     searches_all = config.getoption("--lab-search") or budget_of(config, config.option)
     if searches_all or any(map(is_marked_for_search, session.items)):
-        from foundation_lab.testing.plugin.search_rounds.initial_states import initial_states_of  # noqa: PLC0415
+        from foundation_lab.testing.races.rounds.initial_states import initial_states_of  # noqa: PLC0415
 
         initial_states_of(session)
 
@@ -206,7 +206,7 @@ def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
         terminalreporter.write_line(RAN_ONCE)
     if not config.getoption("--lab-flaky"):
         return
-    from foundation_lab.testing.plugin.determinism.checks import verdicts  # noqa: PLC0415  (as the others)
+    from foundation_lab.testing.pytest_runs.determinism.checks import verdicts  # noqa: PLC0415  (as the others)
 
     found = verdicts(reports)
     if found:
@@ -241,8 +241,8 @@ def _explain(
 
 def _hang(bench: Bench, error: BaseException) -> Iterator[tuple[str, str]]:
     """Yield where tasks and threads waited, if a time limit has ended the test."""
-    from foundation_lab.testing.race_search.failure_trace import wait_lines  # noqa: PLC0415  (as the others)
-    from foundation_lab.testing.race_search.hangs import waits_at  # noqa: PLC0415  (heavy)
+    from foundation_lab.testing.pytest_runs.hangs import waits_at  # noqa: PLC0415  (heavy)
+    from foundation_lab.testing.races.failure_trace import wait_lines  # noqa: PLC0415  (as the others)
 
     waits = waits_at(error, bench.watch.hang)
     if waits:
@@ -287,7 +287,7 @@ def _virtual_time(sim: Simulation, test: str, failure: str, options: str = "") -
     from foundation_lab.testing.expecting.failure_message import excerpt, waiting_processes  # noqa: PLC0415
     from foundation_lab.testing.formatting import seconds  # noqa: PLC0415
     from foundation_lab.testing.past_events import now_in_test  # noqa: PLC0415
-    from foundation_lab.testing.trial import command, trial_of  # noqa: PLC0415
+    from foundation_lab.testing.trials.trial import command, trial_of  # noqa: PLC0415
 
     trial = trial_of(sim)
     lines = [f"seed {sim.seed}, t={seconds(now_in_test(sim))}"]

@@ -11,15 +11,15 @@ from typing import TYPE_CHECKING, Any, Final
 
 from foundation_lab._user_code.own_code import is_built_in
 from foundation_lab.services import Service
-from foundation_lab.simulation.ending.unstarted_calls import is_unstarted
+from foundation_lab.simulation.checks.unstarted_calls import is_unstarted
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.simulation.kernel.process import STARTING
 from foundation_lab.simulation.kernel.run_loop import USES
-from foundation_lab.testing.following import queued_jobs, stopped_threads
-from foundation_lab.testing.following.application import Application
-from foundation_lab.testing.following.missed_events import Doubt, Evidence
-from foundation_lab.testing.following.real_time import real_time_of
-from foundation_lab.testing.following.run_until import is_of_a_suite
+from foundation_lab.testing.clocks import queued_jobs, stopped_threads
+from foundation_lab.testing.clocks.application import Application
+from foundation_lab.testing.clocks.missed_events import Doubt, Evidence
+from foundation_lab.testing.clocks.real_time import real_time_of
+from foundation_lab.testing.clocks.run_until import is_of_a_suite
 from foundation_lab.testing.vacuity.subject import INTRODUCTIONS
 from foundation_lab.testing.vacuity.vacuous import warn_of
 

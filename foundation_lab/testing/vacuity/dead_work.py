@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from foundation_lab.errors import users_frame
-from foundation_lab.testing.following.crashes import Unretrieved
-from foundation_lab.testing.following.missed_events import TEST_CALLS, Doubt
+from foundation_lab.testing.clocks.crashes import Unretrieved
+from foundation_lab.testing.clocks.missed_events import TEST_CALLS, Doubt
 from foundation_lab.testing.vacuity.vacuous import warn_of
 
 if TYPE_CHECKING:

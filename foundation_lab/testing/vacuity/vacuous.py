@@ -5,7 +5,7 @@ from __future__ import annotations
 import warnings
 
 from foundation_lab.errors import DoubtfulResult, ModelDefect, warn, warn_without_failing
-from foundation_lab.testing.following.missed_events import Doubt, Evidence
+from foundation_lab.testing.clocks.missed_events import Doubt, Evidence
 
 
 class VacuousWait(DoubtfulResult, UserWarning):

@@ -26,16 +26,16 @@ from foundation_lab.simulation.engine import Simulation
 from foundation_lab.telemetry.application import EMITTING
 from foundation_lab.telemetry.pattern import OwnName
 from foundation_lab.telemetry.record import Record
+from foundation_lab.testing.clocks.run_until import (
+    require_no_driven_loop,
+    require_seconds,
+    waits_later,
+)
 from foundation_lab.testing.configuration import DEFAULT_WITHIN
 from foundation_lab.testing.expecting.conditions import ConditionExpectation
 from foundation_lab.testing.expecting.expected_event import wanted_event
 from foundation_lab.testing.expecting.history import Mark, sequence_at
 from foundation_lab.testing.expecting.listener import free_id
-from foundation_lab.testing.following.run_until import (
-    require_no_driven_loop,
-    require_seconds,
-    waits_later,
-)
 from foundation_lab.testing.formatting import describe_wanted
 from foundation_lab.testing.past_events import past_records, timed_in_test
 from foundation_lab.testing.vacuity.activity import services_in, unstarted_users

@@ -12,13 +12,13 @@ from math import ceil
 from typing import TYPE_CHECKING, Any
 
 from foundation_lab.simulation.kernel.timer import Timer
-from foundation_lab.simulation.patching.originals import TOOLS
-from foundation_lab.simulation.patching.patches import undone_by
-from foundation_lab.virtual_runtime.wrappers import in_place_of
+from foundation_lab.virtual_runtime.patching.originals import TOOLS
+from foundation_lab.virtual_runtime.patching.patches import undone_by
+from foundation_lab.virtual_runtime.patching.wrappers import in_place_of
 
 if TYPE_CHECKING:
     from foundation_lab.simulation.engine import Simulation
-    from foundation_lab.simulation.patching.patches import Patch
+    from foundation_lab.virtual_runtime.patching.patches import Patch
 
 
 def alarm_patches() -> list[Patch]:

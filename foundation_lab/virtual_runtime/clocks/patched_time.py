@@ -8,11 +8,11 @@ from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any, Final
 
 from foundation_lab.errors import DoubtfulUserWarning
-from foundation_lab.simulation.asyncio_loop.clocks.clock import READS_AT_ONCE, clock_of
-from foundation_lab.simulation.asyncio_loop.readings import Exact, Reading
-from foundation_lab.simulation.patching.dispatch import dispatched
-from foundation_lab.simulation.patching.patches import replaced
-from foundation_lab.simulation.patching.time_functions import clock_functions
+from foundation_lab.virtual_runtime.clocks.clock import READS_AT_ONCE, clock_of
+from foundation_lab.virtual_runtime.clocks.readings import Exact, Reading
+from foundation_lab.virtual_runtime.patching.dispatch import dispatched
+from foundation_lab.virtual_runtime.patching.patches import replaced
+from foundation_lab.virtual_runtime.patching.time_functions import clock_functions
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator

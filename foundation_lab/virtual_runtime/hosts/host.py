@@ -7,23 +7,23 @@ from contextlib import ExitStack, contextmanager
 from typing import TYPE_CHECKING, Any, ClassVar, Final
 
 from foundation_lab.errors import TaskFailed
-from foundation_lab.simulation.asyncio_loop.network.memory import network_of
-from foundation_lab.simulation.asyncio_loop.network.names import canonical
-from foundation_lab.simulation.asyncio_loop.peers import is_loopback
 from foundation_lab.simulation.kernel.timer import Timer
-from foundation_lab.simulation.patching.patches import replaced
 from foundation_lab.telemetry.context import DEFAULT_NODE
 from foundation_lab.telemetry.masking import message_of
 from foundation_lab.virtual_runtime.hosts.program import RunningProgram, running_program
 from foundation_lab.virtual_runtime.hosts.resources import resource_patches
+from foundation_lab.virtual_runtime.network.memory import network_of
+from foundation_lab.virtual_runtime.network.names import canonical
+from foundation_lab.virtual_runtime.patching.patches import replaced
+from foundation_lab.virtual_runtime.real_io.peers import is_loopback
 from foundation_lab.virtual_runtime.threads.locks import VirtualLock
 from foundation_lab.virtual_runtime.threads.system_waits import Waits
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
-    from foundation_lab.simulation.asyncio_loop.network.memory import MemoryNetwork
     from foundation_lab.simulation.engine import Simulation
+    from foundation_lab.virtual_runtime.network.memory import MemoryNetwork
 
 DOWNTIME: Final = 0.1
 """Seconds until a host starts again after a search has crashed it; most retries outlast that."""

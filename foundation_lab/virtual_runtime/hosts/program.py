@@ -12,17 +12,17 @@ from weakref import WeakKeyDictionary
 
 from greenlet import GreenletExit
 
-from foundation_lab.simulation.asyncio_loop.locations import (
+from foundation_lab.simulation.disturbances import TURN
+from foundation_lab.simulation.kernel.waiting import Ongoing
+from foundation_lab.virtual_runtime.asyncio_loop.loop import Idle
+from foundation_lab.virtual_runtime.network.memory import network_of
+from foundation_lab.virtual_runtime.real_io.poller import poller_of
+from foundation_lab.virtual_runtime.tasks.locations import (
     INNERMOST,
     calls_of,
     place_of,
     waiting_frames,
 )
-from foundation_lab.simulation.asyncio_loop.loop import Idle
-from foundation_lab.simulation.asyncio_loop.network.memory import network_of
-from foundation_lab.simulation.asyncio_loop.poller import poller_of
-from foundation_lab.simulation.disturbances import TURN
-from foundation_lab.simulation.kernel.waiting import Ongoing
 from foundation_lab.virtual_runtime.threads.body import FirstThread, is_of_the_runtime
 from foundation_lab.virtual_runtime.threads.freezing import (
     freeze_loop,
@@ -37,8 +37,8 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
     from types import FrameType
 
-    from foundation_lab.simulation.asyncio_loop.loop import VirtualLoop
     from foundation_lab.simulation.kernel.waiting import Wait
+    from foundation_lab.virtual_runtime.asyncio_loop.loop import VirtualLoop
     from foundation_lab.virtual_runtime.threads.scheduler import ThreadScheduler
 
 

@@ -14,14 +14,14 @@ from collections.abc import Callable, Iterator
 from contextlib import suppress
 from typing import Any
 
-from foundation_lab.simulation.asyncio_loop.peers import INTERNET, Socket
-from foundation_lab.simulation.patching.originals import fcntl
-from foundation_lab.simulation.patching.patches import Patch
+from foundation_lab.virtual_runtime.blocking_io.endpoints import endpoint_of
 from foundation_lab.virtual_runtime.hosts.program import RunningProgram, running_program
-from foundation_lab.virtual_runtime.io.endpoints import endpoint_of
+from foundation_lab.virtual_runtime.patching.originals import fcntl
+from foundation_lab.virtual_runtime.patching.patches import Patch
+from foundation_lab.virtual_runtime.patching.wrappers import in_place_of
+from foundation_lab.virtual_runtime.real_io.peers import INTERNET, Socket
 from foundation_lab.virtual_runtime.threads.freezing import files_of, keep_forever
 from foundation_lab.virtual_runtime.threads.system_waits import descriptor_of
-from foundation_lab.virtual_runtime.wrappers import in_place_of
 
 
 def resource_patches() -> Iterator[Patch]:
@@ -31,7 +31,7 @@ def resource_patches() -> Iterator[Patch]:
     yield _followed_by(selectors.DefaultSelector, "__init__", _note_selector)
     if fcntl is not None:
         yield _followed_by(fcntl, "flock", _note_lock)
-    if database := sys.modules.get("foundation_lab.virtual_runtime.io.sqlite"):
+    if database := sys.modules.get("foundation_lab.virtual_runtime.blocking_io.sqlite"):
         yield _followed_by(database.Connection, "__init__", _note_database)
 
 

@@ -16,9 +16,9 @@ from multiprocessing.synchronize import Condition, Lock, RLock, SemLock
 from subprocess import Popen, TimeoutExpired
 from typing import Any, Final
 
-from foundation_lab.simulation.asyncio_loop.limits import MET, Limit
-from foundation_lab.simulation.asyncio_loop.poller import Hold, Watch
-from foundation_lab.simulation.patching.patches import Patch, StoredMethod
+from foundation_lab.virtual_runtime.limits import MET, Limit
+from foundation_lab.virtual_runtime.patching.patches import Patch, StoredMethod
+from foundation_lab.virtual_runtime.real_io.poller import Hold, Watch
 from foundation_lab.virtual_runtime.threads import windows_processes as windows
 from foundation_lab.virtual_runtime.threads.held_locks import for_this_thread
 from foundation_lab.virtual_runtime.threads.system_waits import (

@@ -13,23 +13,23 @@ from importlib import import_module
 from itertools import count
 from typing import TYPE_CHECKING, Any, Final
 
-from foundation_lab.simulation.asyncio_loop.loop import VirtualLoop
-from foundation_lab.simulation.asyncio_loop.poller import Hold, Watch, poller_of
-from foundation_lab.simulation.asyncio_loop.standalone import StandaloneLoop
-from foundation_lab.simulation.asyncio_loop.tasks import Future, Numbered, settle
-from foundation_lab.simulation.patching.originals import running_thread
-from foundation_lab.simulation.patching.patches import replaced, undone_by
+from foundation_lab.virtual_runtime.asyncio_loop.loop import VirtualLoop
+from foundation_lab.virtual_runtime.asyncio_loop.standalone import StandaloneLoop
+from foundation_lab.virtual_runtime.patching.originals import running_thread
+from foundation_lab.virtual_runtime.patching.patches import replaced, undone_by
+from foundation_lab.virtual_runtime.patching.wrappers import in_place_of
+from foundation_lab.virtual_runtime.real_io.poller import Hold, Watch, poller_of
+from foundation_lab.virtual_runtime.tasks.tasks import Future, Numbered, settle
 from foundation_lab.virtual_runtime.threads.locks import VirtualLock
 from foundation_lab.virtual_runtime.threads.system_waits import Waits
-from foundation_lab.virtual_runtime.wrappers import in_place_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
     from concurrent.futures import Executor
     from contextlib import AbstractContextManager
 
-    from foundation_lab.simulation.asyncio_loop.clocks.clock import Clock
     from foundation_lab.simulation.engine import Simulation
+    from foundation_lab.virtual_runtime.clocks.clock import Clock
 
 OF_ANOTHER_TEST: Final = (
     "Event loop is closed: it belongs to another simulation, possibly from an earlier test. "

@@ -19,14 +19,14 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 from weakref import WeakSet
 
-from foundation_lab.simulation.asyncio_loop.loop import VirtualLoop
-from foundation_lab.simulation.asyncio_loop.peers import Socket
-from foundation_lab.simulation.asyncio_loop.tasks import EventFuture
 from foundation_lab.simulation.kernel.process import ABANDONED
 from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.simulation.kernel.waiting import Wait, trigger
-from foundation_lab.simulation.patching.patches import replaced
-from foundation_lab.simulation.termination import end_process
+from foundation_lab.simulation.kill_owned import end_process
+from foundation_lab.virtual_runtime.asyncio_loop.loop import VirtualLoop
+from foundation_lab.virtual_runtime.patching.patches import replaced
+from foundation_lab.virtual_runtime.real_io.peers import Socket
+from foundation_lab.virtual_runtime.tasks.tasks import EventFuture
 from foundation_lab.virtual_runtime.threads.body import mark_as_ended
 from foundation_lab.virtual_runtime.threads.event_loops import forget_loop
 from foundation_lab.virtual_runtime.threads.held_locks import release_all

@@ -1,6 +1,6 @@
 """Records the threads that a test left running, and that were therefore stopped or paused.
 
-A later test may rely on such a thread. `testing.following.stopped_threads` decides from these
+A later test may rely on such a thread. `testing.clocks.stopped_threads` decides from these
 records whether it does. They keep no object of the application alive.
 """
 
@@ -25,8 +25,8 @@ from weakref import WeakSet, ref
 
 from foundation_lab._user_code.bytecode import with_inner_code
 from foundation_lab._user_code.own_code import PRODUCT
-from foundation_lab.simulation.asyncio_loop.tasks import OURS, is_user_code
-from foundation_lab.simulation.ending.user_code import UserCode
+from foundation_lab.simulation.checks.user_code import UserCode
+from foundation_lab.virtual_runtime.tasks.tasks import OURS, is_user_code
 from foundation_lab.virtual_runtime.threads.reachability import ids_in_use
 
 if TYPE_CHECKING:

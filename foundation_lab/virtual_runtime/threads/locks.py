@@ -15,7 +15,8 @@ from typing import TYPE_CHECKING, Any, ClassVar, Final, NoReturn
 
 from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.simulation.kernel.waiting import Wait
-from foundation_lab.simulation.patching.originals import acquire_really, new_lock, running_thread
+from foundation_lab.telemetry.real_threads import acquire_really, new_lock
+from foundation_lab.virtual_runtime.patching.originals import running_thread
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator

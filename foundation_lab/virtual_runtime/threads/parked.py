@@ -19,8 +19,11 @@ from typing import TYPE_CHECKING, Any, Final
 
 from simpy.events import PENDING
 
-from foundation_lab.simulation.asyncio_loop.finalizers import is_finalizing
-from foundation_lab.simulation.asyncio_loop.poller import (
+from foundation_lab.simulation.kernel.finalizers import is_finalizing
+from foundation_lab.simulation.kernel.timer import Timer
+from foundation_lab.simulation.kernel.waiting import trigger
+from foundation_lab.virtual_runtime.patching.originals import running_thread
+from foundation_lab.virtual_runtime.real_io.poller import (
     GRACE,
     LAST_GRACE,
     Hold,
@@ -28,9 +31,6 @@ from foundation_lab.simulation.asyncio_loop.poller import (
     Watch,
     poller_of,
 )
-from foundation_lab.simulation.kernel.timer import Timer
-from foundation_lab.simulation.kernel.waiting import trigger
-from foundation_lab.simulation.patching.originals import running_thread
 from foundation_lab.virtual_runtime.threads import leftovers
 from foundation_lab.virtual_runtime.threads.body import mark_as_ended
 from foundation_lab.virtual_runtime.threads.freezing import (

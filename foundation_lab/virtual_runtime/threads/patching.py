@@ -31,11 +31,13 @@ from greenlet import GreenletExit
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.simulation.kernel.process import MainProgramError
 from foundation_lab.simulation.kernel.waiting import trigger
-from foundation_lab.simulation.patching.anyio_workers import separate_anyio_workers
-from foundation_lab.simulation.patching.dispatch import require_one_clock
-from foundation_lab.simulation.patching.originals import PRIMITIVES, keep_trio_real, start_thread
-from foundation_lab.simulation.patching.patches import Patch, outermost, replaced
+from foundation_lab.telemetry.real_threads import start_thread
 from foundation_lab.virtual_runtime.clocks.patched_time import patched_clock
+from foundation_lab.virtual_runtime.patching.anyio_workers import separate_anyio_workers
+from foundation_lab.virtual_runtime.patching.dispatch import require_one_clock
+from foundation_lab.virtual_runtime.patching.originals import PRIMITIVES, keep_trio_real
+from foundation_lab.virtual_runtime.patching.patches import Patch, outermost, replaced
+from foundation_lab.virtual_runtime.patching.wrappers import in_place_of, picklable_originals
 from foundation_lab.virtual_runtime.threads.body import ThreadBody, mark_as_ended
 from foundation_lab.virtual_runtime.threads.event_loops import VirtualExecutor
 from foundation_lab.virtual_runtime.threads.held_locks import acquire_permit, release_permit
@@ -53,7 +55,6 @@ from foundation_lab.virtual_runtime.threads.sent_exceptions import sending_patch
 from foundation_lab.virtual_runtime.threads.signal_masks import mask_patches
 from foundation_lab.virtual_runtime.threads.simple_queue import queue_patches
 from foundation_lab.virtual_runtime.threads.system_waits import Waits, system_waits
-from foundation_lab.virtual_runtime.wrappers import in_place_of, picklable_originals
 
 _PythonQueue: Final[Any] = vars(queue)["_PySimpleQueue"]
 

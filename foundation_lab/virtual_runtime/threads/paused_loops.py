@@ -24,9 +24,9 @@ from types import ModuleType
 from typing import TYPE_CHECKING, Any, Final
 
 from foundation_lab._user_code.own_code import PRODUCT
-from foundation_lab.simulation.asyncio_loop.loop import Idle, VirtualLoop
-from foundation_lab.simulation.asyncio_loop.poller import Watch, poller_of
 from foundation_lab.simulation.kernel.waiting import Wait, trigger
+from foundation_lab.virtual_runtime.asyncio_loop.loop import Idle, VirtualLoop
+from foundation_lab.virtual_runtime.real_io.poller import Watch, poller_of
 from foundation_lab.virtual_runtime.threads import leftovers
 from foundation_lab.virtual_runtime.threads.body import mark_as_ended
 from foundation_lab.virtual_runtime.threads.locks import VirtualLock

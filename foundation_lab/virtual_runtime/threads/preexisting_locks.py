@@ -18,9 +18,10 @@ from functools import partial, wraps
 from types import FrameType
 from typing import Any, Final
 
-from foundation_lab.simulation.asyncio_loop.poller import poller_of
-from foundation_lab.simulation.patching.originals import TOOLS, acquire_really, c_api
-from foundation_lab.simulation.patching.patches import MethodsInC, Patch, StoredMethod
+from foundation_lab.telemetry.real_threads import acquire_really
+from foundation_lab.virtual_runtime.patching.originals import TOOLS, c_api
+from foundation_lab.virtual_runtime.patching.patches import MethodsInC, Patch, StoredMethod
+from foundation_lab.virtual_runtime.real_io.poller import poller_of
 from foundation_lab.virtual_runtime.threads.held_locks import (
     for_this_thread,
     holder_of,

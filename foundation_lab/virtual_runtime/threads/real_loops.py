@@ -19,17 +19,17 @@ from math import inf, ulp
 from typing import Any, ClassVar, Final
 
 from foundation_lab.errors import DoubtfulRuntimeWarning
-from foundation_lab.simulation.asyncio_loop.loop import VirtualLoop
-from foundation_lab.simulation.asyncio_loop.poller import GRACE, LAST_GRACE, PATIENCE, Hold
-from foundation_lab.simulation.asyncio_loop.tasks import Numbered
-from foundation_lab.simulation.patching.dispatch import real
-from foundation_lab.simulation.patching.originals import running_thread
-from foundation_lab.simulation.patching.patches import Patch, replaced
+from foundation_lab.virtual_runtime.asyncio_loop.loop import VirtualLoop
+from foundation_lab.virtual_runtime.patching.dispatch import real
+from foundation_lab.virtual_runtime.patching.originals import running_thread
+from foundation_lab.virtual_runtime.patching.patches import Patch, replaced
+from foundation_lab.virtual_runtime.patching.wrappers import in_place_of
+from foundation_lab.virtual_runtime.real_io.poller import GRACE, LAST_GRACE, PATIENCE, Hold
+from foundation_lab.virtual_runtime.tasks.tasks import Numbered
 from foundation_lab.virtual_runtime.threads.locks import VirtualLock, exit_stack_of_thread
 from foundation_lab.virtual_runtime.threads.paused_loops import IN_A_SELECTOR
 from foundation_lab.virtual_runtime.threads.scheduler import FIRST_IDENT
 from foundation_lab.virtual_runtime.threads.system_waits import Waits
-from foundation_lab.virtual_runtime.wrappers import in_place_of
 
 LONGEST_RUN: Final = 1e7
 """Longest run of a loop, in virtual seconds, for which its clock resolution is sufficient."""

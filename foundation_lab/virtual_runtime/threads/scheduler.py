@@ -15,23 +15,23 @@ from weakref import WeakKeyDictionary, WeakSet, ref
 from greenlet import GreenletExit, getcurrent
 
 from foundation_lab.errors import DeadlockError
-from foundation_lab.simulation.asyncio_loop.blocking import (
-    block_the_loop,
-    resume_running_loop,
-    suspend_running_loop,
-)
-from foundation_lab.simulation.asyncio_loop.limits import MET, Limit
-from foundation_lab.simulation.asyncio_loop.loop import Idle
-from foundation_lab.simulation.asyncio_loop.poller import Hold, Watch, poller_of
 from foundation_lab.simulation.disturbances import TURN
 from foundation_lab.simulation.kernel.instant_hooks import next_instant
 from foundation_lab.simulation.kernel.process import MainProgramError, Process
 from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.simulation.kernel.waiting import describe_event, trigger
-from foundation_lab.simulation.patching.dispatch import real
-from foundation_lab.simulation.patching.originals import running_thread
-from foundation_lab.simulation.patching.patches import replaced
-from foundation_lab.simulation.patching.time_functions import length_of_sleep
+from foundation_lab.virtual_runtime.asyncio_loop.loop import Idle
+from foundation_lab.virtual_runtime.limits import MET, Limit
+from foundation_lab.virtual_runtime.patching.dispatch import real
+from foundation_lab.virtual_runtime.patching.originals import running_thread
+from foundation_lab.virtual_runtime.patching.patches import replaced
+from foundation_lab.virtual_runtime.patching.time_functions import length_of_sleep
+from foundation_lab.virtual_runtime.real_io.poller import Hold, Watch, poller_of
+from foundation_lab.virtual_runtime.tasks.blocking import (
+    block_the_loop,
+    resume_running_loop,
+    suspend_running_loop,
+)
 from foundation_lab.virtual_runtime.threads import (
     freezing,
     held_locks,

@@ -10,12 +10,12 @@ import signal
 from collections.abc import Iterator
 from typing import Any
 
-from foundation_lab.simulation.asyncio_loop.limits import MET, Limit
-from foundation_lab.simulation.patching.originals import c_api, running_thread
-from foundation_lab.simulation.patching.patches import Patch
+from foundation_lab.virtual_runtime.limits import MET, Limit
+from foundation_lab.virtual_runtime.patching.originals import c_api, running_thread
+from foundation_lab.virtual_runtime.patching.patches import Patch
+from foundation_lab.virtual_runtime.patching.wrappers import in_place_of
 from foundation_lab.virtual_runtime.threads.locks import VirtualLock
 from foundation_lab.virtual_runtime.threads.scheduler import FIRST_IDENT
-from foundation_lab.virtual_runtime.wrappers import in_place_of
 
 
 def sending_patches() -> Iterator[Patch]:

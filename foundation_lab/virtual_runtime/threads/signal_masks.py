@@ -10,13 +10,13 @@ from __future__ import annotations
 import _signal  # type: ignore[import-not-found]
 from typing import TYPE_CHECKING, Any, Final
 
+from foundation_lab.virtual_runtime.patching.wrappers import in_place_of
 from foundation_lab.virtual_runtime.threads.locks import VirtualLock
-from foundation_lab.virtual_runtime.wrappers import in_place_of
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
 
-    from foundation_lab.simulation.patching.patches import Patch
+    from foundation_lab.virtual_runtime.patching.patches import Patch
 
 _real_mask: Final[Any] = getattr(_signal, "pthread_sigmask", None)
 

@@ -15,13 +15,13 @@ from collections.abc import Iterator
 from contextlib import suppress
 from typing import Any, Final
 
-from foundation_lab.simulation.asyncio_loop.poller import Watch
-from foundation_lab.simulation.patching.c_functions import is_supported
-from foundation_lab.simulation.patching.patches import MethodsInC, Patch
+from foundation_lab.virtual_runtime.patching.c_functions import is_supported
+from foundation_lab.virtual_runtime.patching.patches import MethodsInC, Patch
+from foundation_lab.virtual_runtime.patching.wrappers import in_place_of
+from foundation_lab.virtual_runtime.real_io.poller import Watch
 from foundation_lab.virtual_runtime.threads.locks import VirtualLock, exit_stack_of_thread
 from foundation_lab.virtual_runtime.threads.real_loops import OlderLoop
 from foundation_lab.virtual_runtime.threads.system_waits import Waits
-from foundation_lab.virtual_runtime.wrappers import in_place_of
 
 _real_get: Final[Any] = SimpleQueue.get
 _real_put: Final[Any] = SimpleQueue.put

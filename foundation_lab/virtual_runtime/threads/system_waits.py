@@ -19,13 +19,14 @@ from math import inf
 from typing import TYPE_CHECKING, Any, ClassVar, Final
 from weakref import ref
 
-from foundation_lab.simulation.asyncio_loop.peers import borrowed, inode_of
-from foundation_lab.simulation.asyncio_loop.poller import PATIENCE, Hold, Poller, Watch, poller_of
 from foundation_lab.simulation.kernel.process import Process
 from foundation_lab.simulation.kernel.timer import Timer
-from foundation_lab.simulation.patching import dispatch as clock_dispatch
-from foundation_lab.simulation.patching.originals import fcntl, running_thread
-from foundation_lab.simulation.patching.patches import replaced
+from foundation_lab.virtual_runtime.patching import dispatch as clock_dispatch
+from foundation_lab.virtual_runtime.patching.originals import fcntl, running_thread
+from foundation_lab.virtual_runtime.patching.patches import replaced
+from foundation_lab.virtual_runtime.patching.wrappers import in_place_of
+from foundation_lab.virtual_runtime.real_io.peers import borrowed, inode_of
+from foundation_lab.virtual_runtime.real_io.poller import PATIENCE, Hold, Poller, Watch, poller_of
 from foundation_lab.virtual_runtime.threads.held_locks import Holder, note_holder
 from foundation_lab.virtual_runtime.threads.locks import (
     EndlessWait,
@@ -33,13 +34,12 @@ from foundation_lab.virtual_runtime.threads.locks import (
     cancel_timer,
     running_body,
 )
-from foundation_lab.virtual_runtime.wrappers import in_place_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator
 
     from foundation_lab.simulation.engine import Simulation
-    from foundation_lab.simulation.patching.patches import Patch
+    from foundation_lab.virtual_runtime.patching.patches import Patch
 
 
 _real_now: Final = partial(clock_dispatch.real, "monotonic")

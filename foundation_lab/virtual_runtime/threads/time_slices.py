@@ -14,10 +14,10 @@ from contextlib import ExitStack
 from traceback import walk_stack
 from typing import TYPE_CHECKING, Any, Final
 
-from foundation_lab.simulation.asyncio_loop.finalizers import is_finalizing
-from foundation_lab.simulation.asyncio_loop.limits import MET, Limit
-from foundation_lab.simulation.patching.originals import TOOLS, running_thread
-from foundation_lab.simulation.patching.patches import undone_by
+from foundation_lab.simulation.kernel.finalizers import is_finalizing
+from foundation_lab.virtual_runtime.limits import MET, Limit
+from foundation_lab.virtual_runtime.patching.originals import TOOLS, running_thread
+from foundation_lab.virtual_runtime.patching.patches import undone_by
 from foundation_lab.virtual_runtime.threads.system_waits import Waits
 
 if TYPE_CHECKING:

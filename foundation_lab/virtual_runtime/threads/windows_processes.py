@@ -16,13 +16,13 @@ if sys.platform == "win32":  # pragma: no cover
     from subprocess import Popen
     from typing import TYPE_CHECKING, Any
 
-    from foundation_lab.simulation.patching.originals import start_thread
+    from foundation_lab.telemetry.real_threads import start_thread
     from foundation_lab.virtual_runtime.threads.system_waits import Waits, cooperative, has_workers
 
     if TYPE_CHECKING:
         from collections.abc import Iterator
 
-        from foundation_lab.simulation.patching.patches import Patch
+        from foundation_lab.virtual_runtime.patching.patches import Patch
 
     def patches() -> Iterator[Patch]:
         """Yield the replacements of the functions that block only on Windows."""

@@ -11,7 +11,7 @@ from foundation_lab.distributions.compositions import Shifted
 from foundation_lab.distributions.distribution import exponential, gamma, lognormal
 from foundation_lab.errors import AgentsBusy, BackendError
 from foundation_lab.simulation.engine import Simulation
-from foundation_lab.simulation.streams import stream_seed
+from foundation_lab.simulation.randomness.streams import stream_seed
 
 if TYPE_CHECKING:
     import random

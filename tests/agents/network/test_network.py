@@ -8,7 +8,7 @@ from hypothesis import given, settings, strategies as st
 from foundation_lab.agents import AgentRegistry, Network
 from foundation_lab.distributions.distribution import Distribution, exponential, uniform
 from foundation_lab.errors import InvariantError, UnknownName
-from foundation_lab.simulation.ending.foreign import ForeignComponent
+from foundation_lab.simulation.checks.foreign import ForeignComponent
 from foundation_lab.simulation.engine import Simulation
 
 if TYPE_CHECKING:

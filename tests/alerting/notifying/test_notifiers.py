@@ -20,8 +20,8 @@ from foundation_lab.alerting import (
     watch,
 )
 from foundation_lab.alerting.notifying import http_notifier
+from foundation_lab.recording.manifest.schema import SentNotification
 from foundation_lab.recording.recording import Recording
-from foundation_lab.recording.schema import SentNotification
 from foundation_lab.reporting import summarise
 from tests.alerting.driving import BREAKER, closed, opened, playing
 from tests.alerting.notifying.web_server import Server

@@ -8,7 +8,7 @@ from foundation_lab.alerting.on_series.evaluator import SeriesEvaluator
 from foundation_lab.alerting.on_series.rules import AlertRule, RecordingRule, RuleGroup, rule_file
 from foundation_lab.alerting.promql.parsing import parse
 from foundation_lab.alerting.templates import Template
-from foundation_lab.telemetry.metrics.selector import selector
+from foundation_lab.telemetry.promql.selector import selector
 from tests.alerting.on_series.changes import story
 from tests.alerting.promql.by_hand import series
 from tests.alerting.promql.drawn import Source

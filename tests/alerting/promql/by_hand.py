@@ -1,8 +1,8 @@
 """Series that are written by hand, and the values of an expression on them."""
 
 from foundation_lab.alerting.backtest import query
-from foundation_lab.telemetry.metrics.expression import Expression
 from foundation_lab.telemetry.metrics.series import Series
+from foundation_lab.telemetry.promql.expression import Expression
 from tests.alerting.promql.drawn import Source
 
 

@@ -14,8 +14,8 @@ import pytest
 
 from foundation_lab.alerting.promql.blocks import STALE
 from foundation_lab.alerting.promql.labels import Labels, labels_of
-from foundation_lab.telemetry.metrics.notation import number_text, quoted, seconds
 from foundation_lab.telemetry.metrics.series import Series
+from foundation_lab.telemetry.promql.notation import number_text, quoted, seconds
 
 
 def needs_promtool(test):

@@ -13,8 +13,8 @@ from foundation_lab.alerting.promql.evaluation import Evaluation
 from foundation_lab.alerting.promql.labels import NAME, without
 from foundation_lab.alerting.promql.parsing import parse
 from foundation_lab.alerting.promql.store import Store
-from foundation_lab.telemetry.metrics.notation import seconds
 from foundation_lab.telemetry.metrics.series import source_of
+from foundation_lab.telemetry.promql.notation import seconds
 from tests.alerting.promql.drawn import Source, drawn_series
 from tests.alerting.promql.promtool import STEP, Case, answers, needs_promtool
 

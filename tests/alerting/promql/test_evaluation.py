@@ -7,8 +7,8 @@ import pytest
 
 from foundation_lab.alerting.backtest import query
 from foundation_lab.alerting.promql.blocks import STALE
-from foundation_lab.telemetry.metrics.selector import selector
 from foundation_lab.telemetry.metrics.series import Series
+from foundation_lab.telemetry.promql.selector import selector
 from tests.alerting.promql.by_hand import at, series
 from tests.alerting.promql.drawn import Source, drawn_series
 

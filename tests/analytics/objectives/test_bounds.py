@@ -18,7 +18,7 @@ from foundation_lab import (
     telemetry,
 )
 from foundation_lab.analytics.objectives.verdicts import objectives
-from foundation_lab.analytics.run_tables.catalogue import table_named
+from foundation_lab.analytics.summaries.catalogue import table_named
 from foundation_lab.reporting import summarise
 from foundation_lab.reporting.summary import for_json
 from tests.open_work.brief import brief_drain  # noqa: F401

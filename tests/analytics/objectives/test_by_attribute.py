@@ -7,7 +7,7 @@ import pytest
 
 from foundation_lab import Consumer, Queue, Simulation, Workload, constant_rate, lab, poisson
 from foundation_lab.errors import UnknownName
-from foundation_lab.experiments.gating.gate import IncompleteGate
+from foundation_lab.experiments.gate.api import IncompleteGate
 from tests.analytics.objectives.tenants import shared
 
 SLOS = {"jobs{tenant=*}.p99": "1s", "jobs{tenant=noisy}.p99": "20s"}

@@ -13,7 +13,7 @@ from foundation_lab import (
     inject,
     lab,
 )
-from foundation_lab.analytics.judging.run_verdicts import budget_table, verdict_table
+from foundation_lab.analytics.verdicts.run_verdicts import budget_table, verdict_table
 from foundation_lab.errors import ServiceError
 from foundation_lab.reporting.findings.evidence import Evidence
 

@@ -1,7 +1,7 @@
 import pytest
 
 from foundation_lab import lab
-from foundation_lab.analytics.judging.run_verdicts import verdict_table
+from foundation_lab.analytics.verdicts.run_verdicts import verdict_table
 
 
 @pytest.mark.parametrize(

@@ -5,8 +5,8 @@ import pytest
 from foundation_lab import (
     lab,
 )
-from foundation_lab.analytics.judging.run_verdicts import verdict_table
 from foundation_lab.analytics.objectives.verdicts import objectives
+from foundation_lab.analytics.verdicts.run_verdicts import verdict_table
 from foundation_lab.cli.printing import terminal
 from foundation_lab.reporting.findings.evidence import Evidence
 from foundation_lab.reporting.run_report.request import Medium, Request

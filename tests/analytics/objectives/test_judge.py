@@ -9,7 +9,7 @@ from foundation_lab.analytics.objectives.judge import Reading, judge
 from foundation_lab.analytics.objectives.verdicts import objectives_of_totals
 from foundation_lab.analytics.streams.account import Client
 from foundation_lab.analytics.streams.latency import Latency
-from foundation_lab.recording.schema import Defect, Facts
+from foundation_lab.recording.manifest.schema import Defect, Facts
 from foundation_lab.units.values import Bounds
 
 NEVER_ENDED = "too many requests never ended"

@@ -5,7 +5,7 @@ import warnings
 import pytest
 
 from foundation_lab import lab
-from foundation_lab.analytics.judging.run_verdicts import verdict_table
+from foundation_lab.analytics.verdicts.run_verdicts import verdict_table
 from foundation_lab.recording.objectives.directions import on_reversed_limits
 from tests.analytics.objectives.models import shop
 

@@ -21,7 +21,7 @@ from foundation_lab.analytics.run_names import names_in
 from foundation_lab.charts.drawing.chart import Panel
 from foundation_lab.charts.drawing.marks import Label, Line, Points, Rule
 from foundation_lab.charts.palette import GREY, RED
-from foundation_lab.recording.schema import Defect
+from foundation_lab.recording.manifest.schema import Defect
 from tests.analytics.overview.models import (
     depot_run,
     kiosk_run,

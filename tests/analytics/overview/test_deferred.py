@@ -14,7 +14,7 @@ from foundation_lab import lab
 from foundation_lab.analytics.overview import deferred
 from foundation_lab.charts.page import tooltips
 from foundation_lab.recording import in_code
-from foundation_lab.simulation.ending import finished_runs
+from foundation_lab.simulation.checks import finished_runs
 from tests.documents.reading import tables_of_html
 from tests.reporting.pages import render
 from tests.reporting.views.reading import pasted

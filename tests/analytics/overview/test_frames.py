@@ -9,7 +9,7 @@ import foundation_lab as fl
 from foundation_lab import analytics, lab
 from tests.analytics import kinds
 from tests.analytics.overview.models import depot_run, kiosk_run, of_durations, values
-from tests.simulation.simpy_models import stores
+from tests.simulation.simpy_recording import stores
 
 SHARED = ["stream", "count", "error_rate", "throughput", "p50", "p95", "p99"]
 OF_RESOURCES = ["resource", "utilisation", "mean_wait", "mean_queue"]

@@ -7,7 +7,7 @@ from bs4 import BeautifulSoup
 
 from foundation_lab import lab
 from foundation_lab.analytics.overview.api import overview_of_run, overview_of_runs
-from foundation_lab.analytics.usage import reading
+from foundation_lab.analytics.utilisation import reading
 from foundation_lab.prose import plain
 from tests.analytics import kinds
 from tests.analytics.overview.models import depot_run, kiosk, kiosk_run, rows_of, tables_of

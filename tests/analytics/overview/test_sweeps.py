@@ -6,7 +6,7 @@ import pytest
 
 import foundation_lab as fl
 from foundation_lab import lab
-from foundation_lab.analytics.explore import replicates
+from foundation_lab.analytics.toolkit import replicates
 from tests.analytics.overview.models import rows_of
 
 SEEDS = [1, 2, 3]

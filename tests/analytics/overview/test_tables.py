@@ -10,8 +10,8 @@ import foundation_lab as fl
 from foundation_lab import formats, lab, telemetry
 from foundation_lab.charts.drawing.marks import Rule
 from foundation_lab.documents.cells import is_strong
-from foundation_lab.recording.missing_data import on_unread_records
-from foundation_lab.recording.schema import Defect
+from foundation_lab.recording.manifest.schema import Defect
+from foundation_lab.recording.missing_data.cautions import on_unread_records
 from tests.analytics.overview.models import (
     depot_run,
     kiosk,

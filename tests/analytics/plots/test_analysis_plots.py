@@ -5,7 +5,7 @@ import polars as pl
 import pytest
 
 from foundation_lab import lab
-from foundation_lab.analytics.explore.plot import analysis_chart
+from foundation_lab.analytics.toolkit.plot import analysis_chart
 from foundation_lab.telemetry import events as e
 from tests.reporting.worlds import play
 

@@ -4,9 +4,9 @@ import numpy as np
 import polars as pl
 import pytest
 
-from foundation_lab.analytics.display import About
 from foundation_lab.analytics.plots import tables as usage_plots
 from foundation_lab.analytics.plots.columns import has_fixed_interval
+from foundation_lab.analytics.results.captions import About
 
 
 @pytest.mark.parametrize(

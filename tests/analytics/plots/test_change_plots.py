@@ -15,8 +15,8 @@ from foundation_lab import (
     lab,
     poisson,
 )
-from foundation_lab.analytics.changes.plot import changes
-from foundation_lab.analytics.changes.result import Change, Changes
+from foundation_lab.analytics.comparisons.plot import changes
+from foundation_lab.analytics.comparisons.result import Change, Changes
 
 
 def chart(*, times=(None,) * 4, others=(0.01, 0.02, 0.03, 0.04), panels=1, **options):

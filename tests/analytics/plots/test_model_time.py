@@ -4,7 +4,7 @@ import polars as pl
 import pytest
 
 from foundation_lab import analytics
-from foundation_lab.analytics.display import About, described
+from foundation_lab.analytics.results.captions import About, described
 from foundation_lab.reporting.plotting import plot
 from foundation_lab.units.formatting import window_for
 from tests.analytics import kinds

@@ -4,7 +4,7 @@ import polars as pl
 import pytest
 
 from foundation_lab import lab
-from foundation_lab.analytics.display import About, described
+from foundation_lab.analytics.results.captions import About, described
 from foundation_lab.charts.drawing.marks import Bars
 from foundation_lab.reporting.plotting import plot
 

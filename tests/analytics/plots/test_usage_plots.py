@@ -3,8 +3,8 @@
 import polars as pl
 import pytest
 
-from foundation_lab.analytics.display import About
 from foundation_lab.analytics.plots.tables import resource_usage
+from foundation_lab.analytics.results.captions import About
 
 USAGE = {"resource": "db", "utilisation": 0.5, "mean_queue": 3, "mean_wait": 0.25, "p95_wait": 0.5}
 

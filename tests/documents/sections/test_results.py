@@ -6,7 +6,7 @@ import polars as pl
 import pytest
 
 from foundation_lab import Simulation, alerting, analytics, lab
-from foundation_lab.analytics.display import About, described
+from foundation_lab.analytics.results.captions import About, described
 from tests.documents.reading import tables_of_html, tables_of_markdown
 from tests.documents.sections.formats import markdown_of, page_of, workbook_of
 

@@ -14,7 +14,7 @@ from bs4 import BeautifulSoup
 from IPython.display import HTML, SVG, Image, Markdown
 
 from foundation_lab import analytics, lab
-from foundation_lab.analytics.display import about_of, described
+from foundation_lab.analytics.results.captions import about_of, described
 from foundation_lab.documents.foreign_html import inert
 from foundation_lab.prose import Note
 from foundation_lab.reporting import charts, views, write_report

@@ -11,8 +11,8 @@ import foundation_lab as fl
 from foundation_lab import lab
 from foundation_lab.agents import Network
 from foundation_lab.errors import InvalidFile, InvalidRecording, RunInterrupted
-from foundation_lab.experiments.experiment import Experiment
 from foundation_lab.experiments.fault_sweep.cells import Timing
+from foundation_lab.experiments.sweep.experiment import Experiment
 from tests.experiments.fault_sweep.models import bank, gate_of, kiosk, shop, swept
 
 ERRORS = {"at_most": {"error_rate": 0.02}}

@@ -17,10 +17,10 @@ import simpy
 from foundation_lab import Simulation, lab, telemetry, testing
 from foundation_lab.lab.application import autosave, termination
 from foundation_lab.lab.models import ROW_LIMIT_WITH_OUT
-from foundation_lab.recording.schema import CHECKPOINT
+from foundation_lab.recording.manifest.schema import CHECKPOINT
 from foundation_lab.recording.storage.checkpoints import CheckpointFolder
 from foundation_lab.recording.storage.columns import ColumnTypeError
-from foundation_lab.simulation.simpy_models.run import NotRecorded
+from foundation_lab.simulation.simpy_recording.run import NotRecorded
 from foundation_lab.telemetry.application.listeners import recorders
 from tests.platforms import needs
 

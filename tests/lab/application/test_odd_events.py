@@ -14,7 +14,7 @@ from foundation_lab.lab.application import autosave, termination
 from foundation_lab.output import file_names
 from foundation_lab.recording.storage import table_names
 from foundation_lab.recording.storage.columns import ColumnTypeError
-from foundation_lab.simulation.simpy_models.run import NotRecorded
+from foundation_lab.simulation.simpy_recording.run import NotRecorded
 
 pytestmark = pytest.mark.filterwarnings("ignore:.*recording is incomplete")
 

@@ -19,7 +19,7 @@ import simpy
 
 from foundation_lab import Backend, Counter, Event, Measurement, Simulation, lab, telemetry
 from foundation_lab.recording.storage import parts
-from foundation_lab.simulation.simpy_models.run import NotRecorded
+from foundation_lab.simulation.simpy_recording.run import NotRecorded
 from tests.testing.inner import run_pytest
 
 pytest_plugins = ["pytester"]

@@ -8,7 +8,7 @@ import polars as pl
 import pytest
 
 from foundation_lab import Simulation, analytics, formats, lab, telemetry
-from foundation_lab.analytics.display import about_of
+from foundation_lab.analytics.results.captions import about_of
 from tests.recording.failures.jobs import (
     events,
     frame,

@@ -10,7 +10,7 @@ import simpy
 
 from foundation_lab import Simulation, lab, telemetry
 from foundation_lab.errors import InvalidRecording, UnknownName
-from foundation_lab.recording.origin import model_of
+from foundation_lab.recording.source_model import model_of
 from foundation_lab.recording.work.declared.span_table import span_table
 from tests.lab.inputs import depot
 from tests.recording.failures.jobs import imported, lines_in, rate, rows_of, spans

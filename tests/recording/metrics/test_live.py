@@ -9,7 +9,7 @@ from foundation_lab import Simulation
 from foundation_lab.recording.retention import Keep
 from foundation_lab.scenario.build import build
 from foundation_lab.scenario.load import load_scenario
-from foundation_lab.simulation.completion import complete
+from foundation_lab.simulation.run_to_end import complete
 from foundation_lab.telemetry import events
 from foundation_lab.telemetry.metrics import Counter
 from tests.recording.metrics.models import LAST, LATENCY, METRICS, REQUESTS, SEED, shop

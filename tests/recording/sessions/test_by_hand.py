@@ -6,7 +6,7 @@ import polars as pl
 import pytest
 
 from foundation_lab import Simulation
-from foundation_lab.recording.schema import Facts
+from foundation_lab.recording.manifest.schema import Facts
 from foundation_lab.recording.sessions import legacy as guessed
 from foundation_lab.recording.sessions.table import (
     SCHEMA,

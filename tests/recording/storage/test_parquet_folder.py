@@ -12,8 +12,8 @@ import pytest
 from foundation_lab.errors import InvalidRecording
 from foundation_lab.formats import read_calls
 from foundation_lab.recording.difference import first_difference
+from foundation_lab.recording.manifest.schema import FORMAT_VERSION, PASSED_ON_FORMAT
 from foundation_lab.recording.recording import Recording
-from foundation_lab.recording.schema import FORMAT_VERSION, PASSED_ON_FORMAT
 from foundation_lab.recording.storage import batches, parquet_folder as files
 from foundation_lab.simulation.engine import Simulation
 from tests.recording.models import SEED, busy

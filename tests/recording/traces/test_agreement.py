@@ -12,12 +12,12 @@ import polars as pl
 import pytest
 
 from foundation_lab import analytics, lab
-from foundation_lab.analytics.traces.requests import examples
+from foundation_lab.analytics.waterfalls.requests import examples
 from foundation_lab.learning.plans import build_plans
 from foundation_lab.learning.policies import infer_policies
 from foundation_lab.recording.traces.call_table import placed_calls
 from foundation_lab.recording.traces.requests import traces_of
-from tests.analytics.traces.reading import drawn
+from tests.analytics.waterfalls.reading import drawn
 from tests.learning.traced import CLIENT, World, entry
 
 COUNT = 200

@@ -7,7 +7,7 @@ import polars as pl
 import pytest
 
 from foundation_lab import analytics, formats, lab
-from foundation_lab.analytics.traces.requests import examples
+from foundation_lab.analytics.waterfalls.requests import examples
 from foundation_lab.investigation.inquiry import Inquiry
 from foundation_lab.investigation.period import Period
 from foundation_lab.recording.traces import call_table

@@ -5,7 +5,7 @@ import pytest
 
 import foundation_lab as fl
 from foundation_lab import analytics, lab
-from foundation_lab.analytics.traces.queued import message_legs
+from foundation_lab.analytics.waterfalls.queued import message_legs
 from foundation_lab.reporting import summarise
 
 

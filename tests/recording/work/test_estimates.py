@@ -10,7 +10,7 @@ from foundation_lab import Backend, Pause, Simulation, SlowDown, Workload, injec
 from foundation_lab.cli import app
 from foundation_lab.documents.html_text import Style
 from foundation_lab.errors import EstimatedSuccess
-from foundation_lab.recording.followed_work import Estimate
+from foundation_lab.recording.manifest.followed_work import Estimate
 from foundation_lab.recording.work.estimates import NEEDS_FUNCTION, caution_on
 from foundation_lab.reporting import summarise
 

@@ -6,10 +6,10 @@ import pytest
 
 from foundation_lab import analytics, formats, lab
 from foundation_lab.alerting import AlertRule, RecordingRule, RuleGroup, ThresholdRule, backtest
-from foundation_lab.analytics.display import about_of
+from foundation_lab.analytics.results.captions import about_of
 from foundation_lab.reporting import summarise
 from foundation_lab.reporting.over_time.requests import finished_by
-from tests.analytics.run_tables.reading import rows_of
+from tests.analytics.summaries.reading import rows_of
 
 SERVER, CONSUMER, COUNT = 2, 5, 100
 TOTAL = "request_finished_total"

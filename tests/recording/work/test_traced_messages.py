@@ -5,7 +5,7 @@ import json
 import pytest
 
 from foundation_lab import formats
-from foundation_lab.recording.calls import finished_requests
+from foundation_lab.recording.calls.table import finished_requests
 from foundation_lab.recording.work.kinds import work_named
 from foundation_lab.reporting.findings.evidence import Evidence
 from foundation_lab.reporting.findings.opening import answer

@@ -6,11 +6,11 @@ import pytest
 
 from foundation_lab import Crash, inject
 from foundation_lab.agents import PeerSession
-from foundation_lab.analytics.calls.idle_agents import stalls
-from foundation_lab.analytics.run_tables.tokens import failed_calls
+from foundation_lab.analytics.agents.idle_agents import stalls
+from foundation_lab.analytics.summaries.tokens import failed_calls
 from foundation_lab.reporting.findings.agents import reasons, trouble
 from foundation_lab.telemetry import events as e
-from tests.analytics.run_tables.reading import columns_of, rows_of
+from tests.analytics.summaries.reading import columns_of, rows_of
 from tests.recording.sessions.teams import team
 from tests.reporting.worlds import play
 

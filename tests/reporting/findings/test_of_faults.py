@@ -12,7 +12,7 @@ import foundation_lab as fl
 from foundation_lab import lab
 from foundation_lab.agents import AgentRegistry, Coordinator, MajorityVote, Network
 from foundation_lab.errors import BackendError
-from foundation_lab.recording.schema import Defect
+from foundation_lab.recording.manifest.schema import Defect
 from foundation_lab.reporting.findings.evidence import Evidence
 from foundation_lab.reporting.findings.opening import answer, reasons
 from foundation_lab.reporting.run_report.request import Medium, Request

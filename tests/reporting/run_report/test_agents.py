@@ -10,7 +10,7 @@ from foundation_lab.agents import Coordinator, MajorityVote, ModelError, ModelSe
 from foundation_lab.reporting import charts
 from foundation_lab.reporting.findings.evidence import Evidence
 from foundation_lab.reporting.findings.opening import answer
-from tests.analytics.run_tables.reading import columns_of, rows_of
+from tests.analytics.summaries.reading import columns_of, rows_of
 from tests.recording.sessions import teams
 from tests.reporting.pages import read_table, render
 

@@ -8,8 +8,8 @@ from msgspec.structs import replace
 
 import foundation_lab as fl
 from foundation_lab import lab
-from foundation_lab.recording.missing_data import INTERRUPTED
-from foundation_lab.recording.schema import Defect
+from foundation_lab.recording.manifest.schema import Defect
+from foundation_lab.recording.missing_data.cautions import INTERRUPTED
 from tests.analytics.overview.models import depot, depot_run, kiosk_run
 from tests.reporting.pages import read_table, render
 from tests.reporting.run_report.models import shop

@@ -4,14 +4,14 @@ import polars as pl
 import pytest
 
 from foundation_lab import Backend, Simulation, analytics, request, services
-from foundation_lab.analytics.traces.requests import (
+from foundation_lab.analytics.waterfalls.requests import (
     Example,
     _place,
     _retries,
     _within,
     examples,
 )
-from foundation_lab.recording.call_roles import kinds_with_role, leaf_kinds
+from foundation_lab.recording.calls.roles import kinds_with_role, leaf_kinds
 from foundation_lab.reporting.views.examples import Ranking
 from foundation_lab.reporting.views.windows import Windows
 from foundation_lab.units.clock import Clock

@@ -7,13 +7,13 @@ import pytest
 
 import foundation_lab as fl
 from foundation_lab import formats, lab
-from foundation_lab.analytics.traces.waterfall import waterfall
+from foundation_lab.analytics.waterfalls.waterfall import waterfall
 from foundation_lab.documents.blocks import Figure
 from foundation_lab.documents.page import render
 from foundation_lab.reporting import views, write_report
 from foundation_lab.reporting.views.examples import windows_of
 from foundation_lab.units.formatting import duration_text
-from tests.analytics.traces.reading import drawn
+from tests.analytics.waterfalls.reading import drawn
 from tests.reporting.chromium import CHROMIUM, FLAGS, FLAWS, NEEDS_CHROMIUM
 from tests.reporting.pages import ATTACK
 from tests.reporting.views.reading import pasted

@@ -13,8 +13,8 @@ from foundation_lab import (
     formats,
 )
 from foundation_lab.analytics.overview.api import overview_of_run
-from foundation_lab.analytics.traces.requests import examples_of
-from foundation_lab.analytics.traces.wording import Narrator
+from foundation_lab.analytics.waterfalls.requests import examples_of
+from foundation_lab.analytics.waterfalls.wording import Narrator
 from foundation_lab.charts.page.graphic import output_bytes
 from foundation_lab.reporting.findings.evidence import Evidence
 from foundation_lab.reporting.views.latencies import explorer_in_report

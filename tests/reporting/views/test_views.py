@@ -10,7 +10,7 @@ import pytest
 from bs4 import BeautifulSoup
 
 from foundation_lab import Backend, Simulation, analytics, formats, lab, request, services
-from foundation_lab.analytics.traces.requests import examples
+from foundation_lab.analytics.waterfalls.requests import examples
 from foundation_lab.reporting import views
 from foundation_lab.reporting.views.activity import activity
 from foundation_lab.reporting.views.examples import Ranking, windows_of

@@ -8,9 +8,9 @@ import pytest
 from pydantic import ValidationError
 
 from foundation_lab.errors import InvalidFile
-from foundation_lab.scenario.documents.document import read_yaml
 from foundation_lab.scenario.load import load_scenario
 from foundation_lab.scenario.model import Scenario
+from foundation_lab.scenario.yaml.document import read_yaml
 from tests.scenario.shop import SHOP, line_of, shop, wrong
 
 if TYPE_CHECKING:

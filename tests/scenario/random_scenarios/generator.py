@@ -15,11 +15,11 @@ from typing import Any
 from foundation_lab import agents
 from foundation_lab.scenario.checks.fault_targets import class_supports
 from foundation_lab.scenario.model import Scenario
-from foundation_lab.scenario.schema.section import LENGTH_OF_TIME
 from foundation_lab.scenario.sections import fault_kinds
-from foundation_lab.scenario.services import KINDS, kinds_with
-from foundation_lab.scenario.services.service import CallPosition
-from foundation_lab.scenario.services.steps import ACTIONS
+from foundation_lab.scenario.sections.base.section import LENGTH_OF_TIME
+from foundation_lab.scenario.sections.services import KINDS, kinds_with
+from foundation_lab.scenario.sections.services.service import CallPosition
+from foundation_lab.scenario.sections.services.steps import ACTIONS
 
 Data = dict[str, Any]
 

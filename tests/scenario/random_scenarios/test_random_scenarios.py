@@ -14,13 +14,12 @@ import pytest
 
 from foundation_lab import lab
 from foundation_lab.errors import InvalidFile
-from foundation_lab.scenario import services
 from foundation_lab.scenario.build import build
 from foundation_lab.scenario.checks.volume import refuse_excessive_load
 from foundation_lab.scenario.checks.warnings import scenario_warnings
-from foundation_lab.scenario.documents.document import read_yaml
 from foundation_lab.scenario.load import scenario_of
-from foundation_lab.scenario.sections import fault_kinds, workloads
+from foundation_lab.scenario.sections import fault_kinds, services, workloads
+from foundation_lab.scenario.yaml.document import read_yaml
 from tests.scenario.random_scenarios.generator import random_scenario
 from tests.scenario.random_scenarios.remedies import follow_remedy, limit_multiplying_faults
 from tests.sizes import scaled

@@ -13,7 +13,7 @@ from foundation_lab.scenario.checks.fault_targets import service_class, supports
 from foundation_lab.scenario.model import Scenario
 from foundation_lab.scenario.sections.fault_kinds import KINDS
 from foundation_lab.scenario.sections.faults import AnyWhen
-from foundation_lab.scenario.services import KINDS as SERVICES
+from foundation_lab.scenario.sections.services import KINDS as SERVICES
 from foundation_lab.services.service import Service
 from tests.scenario.shop import line_of, wrong
 

@@ -12,8 +12,8 @@ from foundation_lab.errors import LoadShed, ServiceError
 from foundation_lab.faults import ErrorRate, Outage, SlowDown, crash, inject
 from foundation_lab.services import Backend, Health, LoadShedder, Timeout, WarmUp
 from foundation_lab.simulation.engine import Simulation
-from foundation_lab.simulation.queues.disciplines import Lifo, Priority
-from foundation_lab.simulation.queues.shedding import DeadlineAware
+from foundation_lab.simulation.resources.disciplines import Lifo, Priority
+from foundation_lab.simulation.resources.shedding import DeadlineAware
 from foundation_lab.telemetry import events
 from foundation_lab.workloads.workload import request
 from tests.sizes import examples

@@ -5,7 +5,7 @@ from math import inf
 import pytest
 
 from foundation_lab import Backend, ProcessorSharing, Simulation
-from foundation_lab.simulation.queues.disciplines import Fifo
+from foundation_lab.simulation.resources.disciplines import Fifo
 
 
 class Watching(Fifo):

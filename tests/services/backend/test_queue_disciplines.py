@@ -15,7 +15,7 @@ from foundation_lab.errors import ServiceError
 from foundation_lab.faults import Outage, SlowDown, inject
 from foundation_lab.services import Backend, LoadShedder, ProcessorSharing
 from foundation_lab.simulation.engine import Simulation
-from foundation_lab.simulation.queues.disciplines import (
+from foundation_lab.simulation.resources.disciplines import (
     AdaptiveLifo,
     EarliestDeadline,
     Fifo,
@@ -23,8 +23,8 @@ from foundation_lab.simulation.queues.disciplines import (
     Priority,
     Ticket,
 )
-from foundation_lab.simulation.queues.shedding import CoDel, ControlledDelay, DeadlineAware
-from foundation_lab.simulation.queues.slots import Slots
+from foundation_lab.simulation.resources.shedding import CoDel, ControlledDelay, DeadlineAware
+from foundation_lab.simulation.resources.slots import Slots
 from foundation_lab.units.instants import passed
 from tests.sizes import examples
 
@@ -32,7 +32,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Generator
 
     from foundation_lab.simulation.kernel.process import Process
-    from foundation_lab.simulation.queues.disciplines import QueueDiscipline
+    from foundation_lab.simulation.resources.disciplines import QueueDiscipline
 
 DISCIPLINES: dict[str, Callable[[], QueueDiscipline]] = {
     "fifo": Fifo,

@@ -5,10 +5,10 @@ import pytest
 
 import foundation_lab as fl
 from foundation_lab import analytics, lab
-from foundation_lab.analytics.named_series.grid import Grid
-from foundation_lab.analytics.named_series.service_series import series_of_services
-from foundation_lab.analytics.run_tables.waiting import among_services
-from foundation_lab.analytics.usage.totals import rows_of_totals
+from foundation_lab.analytics.series.grid import Grid
+from foundation_lab.analytics.series.service_series import series_of_services
+from foundation_lab.analytics.summaries.waiting import among_services
+from foundation_lab.analytics.utilisation.totals import rows_of_totals
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.work.custom_services import doubtful_utilisations, undeclared_services
 from foundation_lab.reporting import summarise

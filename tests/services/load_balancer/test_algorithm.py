@@ -29,7 +29,7 @@ from foundation_lab.services.load_balancer.hashing import (
 )
 from foundation_lab.services.load_balancer.hosts import HealthStreak, Host
 from foundation_lab.services.load_balancer.peak_ewma import PeakEwma
-from foundation_lab.simulation.streams import Streams
+from foundation_lab.simulation.randomness.streams import Streams
 
 if TYPE_CHECKING:
     import random

@@ -8,7 +8,7 @@ import simpy
 from foundation_lab.errors import DeadlockError
 from foundation_lab.services import ConnectionManager
 from foundation_lab.simulation.engine import Simulation
-from foundation_lab.simulation.queues.resources import Resource
+from foundation_lab.simulation.resources.resources import Resource
 
 SEED = 33
 

@@ -11,7 +11,7 @@ from hypothesis import given, strategies as st
 from foundation_lab.errors import SchedulingError, TimedOut
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.simulation.kernel.timer import Timer
-from foundation_lab.simulation.queues.slots import Slots
+from foundation_lab.simulation.resources.slots import Slots
 
 SEED = 35
 

@@ -6,7 +6,7 @@ import simpy
 
 from foundation_lab.errors import SchedulingError, TimedOut
 from foundation_lab.simulation.engine import Simulation
-from foundation_lab.simulation.queues import resources
+from foundation_lab.simulation.resources import resources
 
 SEED = 5
 Log = list[tuple[Any, ...]]

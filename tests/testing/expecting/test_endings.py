@@ -23,8 +23,8 @@ from foundation_lab.testing import (
     settings,
     wait_for,
 )
-from foundation_lab.testing.following.instant_hooks import Window
-from foundation_lab.testing.wall_clock import Watch
+from foundation_lab.testing.clocks.instant_hooks import Window
+from foundation_lab.testing.clocks.wall_clock import Watch
 from foundation_lab.virtual_runtime.virtual_time import virtual_time
 from tests.platforms import WINDOWS, not_on_windows
 from tests.testing.world import Ping, says
@@ -266,7 +266,7 @@ def test_the_real_time_limit_works_in_virtual_time(sim: Simulation) -> None:
 def test_sigint_keeps_its_default_action_during_a_watch() -> None:
     program = """
 import signal
-from foundation_lab.testing.wall_clock import Watch
+from foundation_lab.testing.clocks.wall_clock import Watch
 signal.signal(signal.SIGINT, signal.SIG_DFL)
 with Watch(60.0):
     signal.raise_signal(signal.SIGINT)

@@ -78,8 +78,11 @@ def _sources(*packages):
     return sources
 
 
+WITH_HOOKS = ("plugin", "pytest_runs", "races/pacing", "races/rounds", "races/item_search.py")
+
+
 def _uses_pytest(path):
-    is_in_plugin = path.is_relative_to(PACKAGE / "testing/plugin")
+    is_in_plugin = any(path.is_relative_to(PACKAGE / "testing" / each) for each in WITH_HOOKS)
     imports = re.compile(r"^ *(import|from) (_?pytest|pluggy)\b", re.MULTILINE)
     return is_in_plugin or imports.search(path.read_text("utf-8"))
 

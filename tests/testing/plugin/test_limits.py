@@ -2,7 +2,7 @@
 
 import pytest
 
-from foundation_lab.simulation.asyncio_loop.limits import Limit
+from foundation_lab.virtual_runtime.limits import Limit
 from tests.testing.inner import run_pytest
 
 pytest_plugins = ["pytester"]

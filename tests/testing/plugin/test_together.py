@@ -31,7 +31,7 @@ SUITE = """
     import pytest
     from hypothesis import given, settings, strategies as st
 
-    from foundation_lab.testing.exploring.exploration import Exploration
+    from foundation_lab.testing.trials.exploration import Exploration
     from foundation_lab.testing import lab_schedules
 
     @pytest.mark.seeds(5)
@@ -196,7 +196,7 @@ def test_hypothesis_shrinks_a_failing_schedule_to_one_deviation(
         test_suite="""
         from hypothesis import given, settings
 
-        from foundation_lab.testing.exploring.exploration import Exploration
+        from foundation_lab.testing.trials.exploration import Exploration
         from foundation_lab.testing import lab_schedules
 
         @given(lab_schedules())

@@ -13,9 +13,9 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from foundation_lab.simulation.asyncio_loop.clocks import start_times
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.testing import virtual_time
+from foundation_lab.virtual_runtime.clocks import start_times
 from tests.testing.inner import run_pytest
 
 if TYPE_CHECKING:

@@ -119,7 +119,7 @@ def is_virtual_for(module):
         *("pytest_cov", "pytest_benchmark.timers", "coverage", "hypothesis", "polars", "trio"),
         *("debugpy", "pydevd", "_pydevd_bundle", "_pydev_bundle", "ipykernel", "jupyter_client"),
         *("subprocess", "multiprocessing.connection", "multiprocessing.queues"),
-        "foundation_lab.simulation.asyncio_loop.poller",
+        "foundation_lab.virtual_runtime.real_io.poller",
         "foundation_lab.recording.metrics.service",
         "foundation_lab.testing.watchdog",
     ],

@@ -20,8 +20,8 @@ from foundation_lab import Simulation
 from foundation_lab.agents import ModelServer
 from foundation_lab.errors import TaskFailed
 from foundation_lab.services import Bulkhead
-from foundation_lab.simulation.patching.originals import fcntl
 from foundation_lab.testing import Host, virtual_time
+from foundation_lab.virtual_runtime.patching.originals import fcntl
 from tests.testing.inner import run_pytest
 from tests.virtual_runtime.blocks import started
 

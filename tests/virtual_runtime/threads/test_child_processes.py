@@ -16,8 +16,8 @@ from types import SimpleNamespace
 import pytest
 
 from foundation_lab import Simulation
-from foundation_lab.simulation.asyncio_loop.poller import poller_of
 from foundation_lab.testing import virtual_time
+from foundation_lab.virtual_runtime.real_io.poller import poller_of
 from tests.platforms import CAT, WINDOWS, needs, not_on_windows
 from tests.virtual_runtime.blocks import in_a_real_thread, started
 

@@ -16,8 +16,8 @@ from types import SimpleNamespace
 import pytest
 
 from foundation_lab import Simulation
-from foundation_lab.simulation.asyncio_loop.poller import poller_of
 from foundation_lab.testing import virtual_time
+from foundation_lab.virtual_runtime.real_io.poller import poller_of
 from foundation_lab.virtual_runtime.threads import event_loops, real_loops
 from foundation_lab.virtual_runtime.threads.locks import VirtualLock
 from tests.platforms import not_on_windows

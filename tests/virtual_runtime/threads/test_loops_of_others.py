@@ -18,8 +18,8 @@ import pytest
 from foundation_lab import Backend
 from foundation_lab.errors import DeadlockError
 from foundation_lab.simulation.engine import Simulation
-from foundation_lab.simulation.patching.dispatch import real
 from foundation_lab.testing import virtual_time
+from foundation_lab.virtual_runtime.patching.dispatch import real
 from tests.testing.inner import run_pytest
 
 if TYPE_CHECKING:

@@ -15,8 +15,8 @@ from functools import partial
 import pytest
 
 from foundation_lab import Simulation
-from foundation_lab.simulation.asyncio_loop.poller import GRACE, poller_of
 from foundation_lab.testing import virtual_time
+from foundation_lab.virtual_runtime.real_io.poller import GRACE, poller_of
 from foundation_lab.virtual_runtime.threads import parked as parked_threads
 from foundation_lab.virtual_runtime.threads.patching import locks_for_all_threads
 from foundation_lab.virtual_runtime.threads.real_loops import OlderThreads

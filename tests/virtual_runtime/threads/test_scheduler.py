@@ -17,9 +17,9 @@ import pytest
 
 from foundation_lab import Simulation, virtual_threads
 from foundation_lab.errors import DeadlockError
-from foundation_lab.simulation.asyncio_loop.poller import Hold, Watch, poller_of
-from foundation_lab.simulation.patching import originals
 from foundation_lab.testing import virtual_time
+from foundation_lab.virtual_runtime.patching import originals
+from foundation_lab.virtual_runtime.real_io.poller import Hold, Watch, poller_of
 from foundation_lab.virtual_runtime.threads.locks import VirtualLock
 from foundation_lab.virtual_runtime.threads.scheduler import ENDED
 from tests.virtual_runtime.blocks import in_a_real_thread, in_a_thread, started, suite

@@ -7,8 +7,8 @@ import time
 import pytest
 
 from foundation_lab import Simulation
-from foundation_lab.simulation.patching.c_functions import is_supported
 from foundation_lab.testing import virtual_time
+from foundation_lab.virtual_runtime.patching.c_functions import is_supported
 from tests.testing.inner import run_pytest
 from tests.virtual_runtime.blocks import later, started
 

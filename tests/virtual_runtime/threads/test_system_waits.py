@@ -14,8 +14,8 @@ import pytest
 
 from foundation_lab import Simulation
 from foundation_lab.errors import DeadlockError
-from foundation_lab.simulation.asyncio_loop.poller import poller_of
 from foundation_lab.testing import virtual_time
+from foundation_lab.virtual_runtime.real_io.poller import poller_of
 from foundation_lab.virtual_runtime.threads import system_waits
 from foundation_lab.virtual_runtime.threads.system_waits import Waits, cooperative, is_ready
 from tests.virtual_runtime.blocks import in_a_real_thread, in_a_thread, later, started

@@ -9,7 +9,11 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 import numpy as np
 
-from foundation_lab.analytics.outcomes import Outcome, is_large_change, is_large_change_of_share
+from foundation_lab.analytics.stats.decision import (
+    Outcome,
+    is_large_change,
+    is_large_change_of_share,
+)
 from foundation_lab.analytics.streams.significance import TAIL_LEAD, change_size
 from foundation_lab.measures.measure import Metrics
 from foundation_lab.measures.metrics import KEY_LATENCIES, KEY_TAILS

@@ -32,7 +32,7 @@ from foundation_lab.analytics.analyses.anomalies.findings import (
 )
 from foundation_lab.analytics.analyses.anomalies.profiles import WINDOWS, aligned
 from foundation_lab.analytics.analyses.anomalies.series_anomalies import WARM_UP
-from foundation_lab.analytics.outcomes import Outcome
+from foundation_lab.analytics.stats.decision import Outcome
 from foundation_lab.analytics.stats.excursions import (
     LASTING,
     OF_LOGARITHMS,

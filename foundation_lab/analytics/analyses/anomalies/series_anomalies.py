@@ -26,7 +26,7 @@ from foundation_lab.analytics.analyses.anomalies.outliers import (
     is_periodic,
 )
 from foundation_lab.analytics.analyses.anomalies.profiles import Profile
-from foundation_lab.analytics.outcomes import Outcome
+from foundation_lab.analytics.stats.decision import Outcome
 from foundation_lab.analytics.stats.excursions import (
     FEWEST_VALUES,
     OF_LOGARITHMS,

@@ -42,7 +42,7 @@ from foundation_lab.analytics.analyses.anomalies.unusual_periods import (
     merge_overlaps,
     outside,
 )
-from foundation_lab.analytics.outcomes import Outcome, is_large_change
+from foundation_lab.analytics.stats.decision import Outcome, is_large_change
 from foundation_lab.analytics.stats.excursions import (
     FEWEST_AFFECTED,
     FEWEST_VALUES,
@@ -58,13 +58,13 @@ from foundation_lab.analytics.streams.significance import mean_effect
 from foundation_lab.measures.durations import percentiles_of
 from foundation_lab.measures.items import ROUNDING, Items, State
 from foundation_lab.measures.study import Replicate
-from foundation_lab.recording.fault_spans import fault_spans
+from foundation_lab.recording.faults.periods import fault_spans
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from foundation_lab.analytics.stats.floats import Numbers
-    from foundation_lab.recording.dataframes import Backdrop
+    from foundation_lab.recording.frames.dataframes import Backdrop
 
 _FEWEST_BLOCKS: Final = 200
 """Enough blocks to detect a period that contains 1 % of a stream's work."""

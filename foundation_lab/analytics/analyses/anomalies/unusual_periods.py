@@ -11,7 +11,7 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.analytics.analyses.anomalies.gaps import find_gaps, waits_through
-from foundation_lab.analytics.outcomes import is_large_change_of_share
+from foundation_lab.analytics.stats.decision import is_large_change_of_share
 from foundation_lab.analytics.stats.excursions import (
     FEWEST_AFFECTED,
     FEWEST_VALUES,
@@ -25,7 +25,7 @@ from foundation_lab.analytics.stats.excursions import (
 )
 from foundation_lab.analytics.stats.floats import Numbers
 from foundation_lab.analytics.stats.short_arrays import median, quantiles_of, row_means
-from foundation_lab.recording.unknown_outcomes import HAS_FAILED
+from foundation_lab.recording.missing_data.unknown_outcomes import HAS_FAILED
 
 OF_FAILURES: Final = Scale(
     least_rise=0.01, huge_rise=0.5, least_noise=0.1, is_large=is_large_change_of_share

@@ -24,8 +24,8 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.analytics.analyses.breakdown.nodes import MESSAGE, SESSION, Node
-from foundation_lab.recording.call_roles import call_parts
-from foundation_lab.recording.origins import origins_of
+from foundation_lab.recording.calls.roles import call_parts
+from foundation_lab.recording.causes.origins import origins_of
 from foundation_lab.telemetry.events import coordination, fault
 from foundation_lab.telemetry.pattern import StoredName
 

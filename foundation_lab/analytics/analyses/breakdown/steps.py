@@ -23,7 +23,7 @@ from foundation_lab.analytics.analyses.breakdown.tree import Tree
 from foundation_lab.analytics.calls.call_trees import end_order, path_steps
 from foundation_lab.analytics.calls.groups import balancers
 from foundation_lab.measures.items import ROUNDING
-from foundation_lab.recording.call_roles import leaf_kinds
+from foundation_lab.recording.calls.roles import leaf_kinds
 from foundation_lab.recording.entities.steps import STEP_SCHEMA
 from foundation_lab.recording.work.custom_services import undeclared_services
 from foundation_lab.telemetry.resource_facts import has_unobserved

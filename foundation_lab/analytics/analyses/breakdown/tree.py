@@ -16,7 +16,7 @@ from foundation_lab.analytics.analyses.breakdown.nodes import MESSAGE, SESSION, 
 from foundation_lab.analytics.analyses.breakdown.scopes import Scopes
 from foundation_lab.analytics.analyses.breakdown.waits import IN_FAILED_CALL, waits_of
 from foundation_lab.measures.items import ROUNDING
-from foundation_lab.recording.origins import NO_EVENT, origins_of
+from foundation_lab.recording.causes.origins import NO_EVENT, origins_of
 from foundation_lab.recording.work.journeys.background import calls_in
 from foundation_lab.telemetry.events import coordination, queue
 

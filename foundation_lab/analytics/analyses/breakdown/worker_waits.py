@@ -16,12 +16,12 @@ from typing import TYPE_CHECKING
 import numpy as np
 import polars as pl
 
-from foundation_lab.analytics.usage.actors import Actors
-from foundation_lab.recording.origins import NO_EVENT, origins_of
+from foundation_lab.analytics.utilisation.actors import Actors
+from foundation_lab.recording.causes.origins import NO_EVENT, origins_of
 from foundation_lab.telemetry.resource_facts import CUSTOM_SERVICE, HOLDING
 
 if TYPE_CHECKING:
-    from foundation_lab.analytics.usage.history import History
+    from foundation_lab.analytics.utilisation.history import History
     from foundation_lab.recording.events import Events
 
 

@@ -16,7 +16,7 @@ from foundation_lab.analytics.analyses.correlations.correlation_significance imp
 )
 from foundation_lab.analytics.analyses.correlations.evidence import Evidence, Series
 from foundation_lab.analytics.analyses.correlations.pairs import PAIRS, table_of_pairs
-from foundation_lab.analytics.named_series.grid import METRIC
+from foundation_lab.analytics.series.grid import METRIC
 from foundation_lab.units.values import NUMBER
 
 _MOST_LAGS: Final = 60

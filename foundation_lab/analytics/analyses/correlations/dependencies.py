@@ -12,9 +12,9 @@ from typing import TYPE_CHECKING, Final
 import polars as pl
 
 from foundation_lab.analytics.analyses.correlations.pairs import IS_SIGNIFICANT
-from foundation_lab.analytics.outcomes import is_large_correlation
-from foundation_lab.recording.call_roles import kinds_with_role
-from foundation_lab.recording.calls import (
+from foundation_lab.analytics.stats.decision import is_large_correlation
+from foundation_lab.recording.calls.roles import kinds_with_role
+from foundation_lab.recording.calls.table import (
     clients_of,
     compact_calls,
     finished_requests,
@@ -42,7 +42,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Collection
 
     from foundation_lab.analytics.analyses.correlations.evidence import Evidence
-    from foundation_lab.analytics.explore.subjects import Label
+    from foundation_lab.analytics.toolkit.subjects import Label
 
 _FELT_BY_CALLERS: Final = (
     "self_time",

@@ -9,8 +9,8 @@ import numpy as np
 
 from foundation_lab.analytics.analyses.correlations.best_lags import FEWEST_PAIRS
 from foundation_lab.analytics.analyses.correlations.correlation_significance import varies
-from foundation_lab.analytics.named_series import service_series, stream_series
-from foundation_lab.analytics.named_series.grid import METRIC, SERVICE
+from foundation_lab.analytics.series import service_series, stream_series
+from foundation_lab.analytics.series.grid import METRIC, SERVICE
 from foundation_lab.analytics.stats.floats import DURATION_DIGITS
 from foundation_lab.measures.metrics import KEY_LATENCIES
 

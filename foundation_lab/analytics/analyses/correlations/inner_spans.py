@@ -24,18 +24,18 @@ from foundation_lab.analytics.analyses.correlations.evidence import (
     level_constant,
 )
 from foundation_lab.analytics.analyses.correlations.stream_pairs import is_sustained
-from foundation_lab.analytics.named_series.grid import SERVICE
-from foundation_lab.analytics.outcomes import is_large_correlation
+from foundation_lab.analytics.series.grid import SERVICE
+from foundation_lab.analytics.stats.decision import is_large_correlation
 from foundation_lab.analytics.streams.streams import streams_of
-from foundation_lab.analytics.usage.blocking import NEGLIGIBLE
-from foundation_lab.recording.unknown_outcomes import HAS_FAILED
+from foundation_lab.analytics.utilisation.blocking import NEGLIGIBLE
+from foundation_lab.recording.missing_data.unknown_outcomes import HAS_FAILED
 from foundation_lab.units.values import SECONDS
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterator, Mapping
 
     from foundation_lab.analytics.analyses.correlations.evidence import Evidence
-    from foundation_lab.analytics.named_series.grid import Grid
+    from foundation_lab.analytics.series.grid import Grid
     from foundation_lab.analytics.stats.floats import Numbers
     from foundation_lab.recording.events import Events
     from foundation_lab.recording.work.declared.span_tree import SpanTree

@@ -18,16 +18,16 @@ import polars as pl
 
 from foundation_lab.analytics.streams.streams import streams_of
 from foundation_lab.measures.items import ROUNDING
-from foundation_lab.recording.origins import origins_of
+from foundation_lab.recording.causes.origins import origins_of
 from foundation_lab.recording.work.kinds import JOURNEYS, MESSAGES, REQUESTS, has_clients
 from foundation_lab.telemetry.events import queue, request
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from foundation_lab.analytics.explore.subjects import Subject
-    from foundation_lab.analytics.named_series.service_series import CallFilter
+    from foundation_lab.analytics.series.service_series import CallFilter
     from foundation_lab.analytics.stats.floats import Numbers
+    from foundation_lab.analytics.toolkit.subjects import Subject
     from foundation_lab.recording.events import Events
 
 _ID: Final = "correlation_id"

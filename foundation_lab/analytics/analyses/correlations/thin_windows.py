@@ -17,7 +17,7 @@ import numpy as np
 from foundation_lab.analytics.stats.short_arrays import median, spans_of
 
 if TYPE_CHECKING:
-    from foundation_lab.analytics.named_series.grid import Grid
+    from foundation_lab.analytics.series.grid import Grid
     from foundation_lab.analytics.stats.floats import Numbers
 
 _THIN: Final = 1 / 4

@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING, Final
 import numpy as np
 
 from foundation_lab.analytics.analyses.histogram import wording
-from foundation_lab.analytics.explore.survey import MOST_ROWS, ROW_UNIT, Excerpt, Row
 from foundation_lab.analytics.stats.bins import bin_numbers, edges_between
+from foundation_lab.analytics.toolkit.survey import MOST_ROWS, ROW_UNIT, Excerpt, Row
 from foundation_lab.measures.measure import measure
 from foundation_lab.units.formatting import count_text
 from foundation_lab.units.values import COUNT, SECONDS
@@ -18,8 +18,8 @@ from foundation_lab.units.values import COUNT, SECONDS
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from foundation_lab.analytics.explore.result import Analysis
-    from foundation_lab.analytics.explore.survey import Survey
+    from foundation_lab.analytics.toolkit.result import Analysis
+    from foundation_lab.analytics.toolkit.survey import Survey
     from foundation_lab.measures.durations import Batch
     from foundation_lab.measures.study import Replicate, Study
 

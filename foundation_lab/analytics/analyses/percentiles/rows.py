@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 import numpy as np
 
-from foundation_lab.analytics.explore.survey import ROW_UNIT, Row
+from foundation_lab.analytics.toolkit.survey import ROW_UNIT, Row
 from foundation_lab.measures.measure import measure
 from foundation_lab.measures.metrics import ADDED, UNITS, percentile
 from foundation_lab.measures.open_figures import with_numbers
@@ -18,7 +18,7 @@ from foundation_lab.units.values import COUNT, PER_SECOND, SECONDS, SHARE, OpenF
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from foundation_lab.analytics.explore.survey import Survey
+    from foundation_lab.analytics.toolkit.survey import Survey
     from foundation_lab.measures.durations import Batch
     from foundation_lab.measures.metrics import Metric
     from foundation_lab.measures.periods import Period

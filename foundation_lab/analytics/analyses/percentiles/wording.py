@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from typing import TYPE_CHECKING
 
-from foundation_lab.analytics.explore.wording.phrases import (
+from foundation_lab.analytics.toolkit.wording.phrases import (
     column_label,
     on_durations,
     with_variant,
@@ -19,9 +19,9 @@ from foundation_lab.units.values import SHARE, OpenFigure
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
-    from foundation_lab.analytics.explore.subjects import Label
-    from foundation_lab.analytics.explore.survey import Row
-    from foundation_lab.analytics.explore.windows import Windows
+    from foundation_lab.analytics.toolkit.subjects import Label
+    from foundation_lab.analytics.toolkit.survey import Row
+    from foundation_lab.analytics.toolkit.windows import Windows
     from foundation_lab.units.values import Formatter
 
 

@@ -24,7 +24,11 @@ from foundation_lab.analytics.analyses.trends.fitting import (
 )
 from foundation_lab.analytics.analyses.trends.history import ERROR_RATE, History, Topic, pooled
 from foundation_lab.analytics.analyses.trends.templates import Shape
-from foundation_lab.analytics.outcomes import Outcome, is_large_change, is_large_change_of_share
+from foundation_lab.analytics.stats.decision import (
+    Outcome,
+    is_large_change,
+    is_large_change_of_share,
+)
 from foundation_lab.analytics.stats.excursions import OF_LOGARITHMS
 from foundation_lab.analytics.stats.short_arrays import quantiles_of
 from foundation_lab.analytics.streams.backlog import Backlog

@@ -14,7 +14,7 @@ import polars as pl
 
 from foundation_lab.analytics.stats.floats import DURATION_DIGITS, Numbers
 from foundation_lab.analytics.stats.mann_kendall import trend_direction
-from foundation_lab.recording.unknown_outcomes import HAS_FAILED
+from foundation_lab.recording.missing_data.unknown_outcomes import HAS_FAILED
 
 LEAST_CHANGE: Final = 1.15
 """The ratio between the beginning and the end from which a trend is trouble. The value is a

@@ -29,17 +29,19 @@ from foundation_lab.analytics.objectives.judge import Reading, is_within
 from foundation_lab.analytics.streams.account import Account, Client, idle
 from foundation_lab.analytics.streams.latency import Latency, known_figures
 from foundation_lab.analytics.streams.ledger import items_of
-from foundation_lab.analytics.usage.statistics import OF_POOLS
+from foundation_lab.analytics.utilisation.statistics import OF_POOLS
 from foundation_lab.errors import UnknownName
 from foundation_lab.measures.items import Items, State
 from foundation_lab.measures.measure import measure_tally
 from foundation_lab.measures.metrics import METRICS, percentile, success_within
 from foundation_lab.measures.periods import is_inside
 from foundation_lab.measures.tally import Tally
+from foundation_lab.recording.cache.remembered import remembered
 from foundation_lab.recording.entities.counts import process_counts
 from foundation_lab.recording.excerpt import whole_run
 from foundation_lab.recording.failures.cautions import cautions_on_failures
-from foundation_lab.recording.missing_data import (
+from foundation_lab.recording.frames.time_units import has_unknown_unit
+from foundation_lab.recording.missing_data.cautions import (
     UNTIMED,
     gaps_in,
     most_missing,
@@ -48,8 +50,6 @@ from foundation_lab.recording.missing_data import (
 )
 from foundation_lab.recording.objectives import names, parts
 from foundation_lab.recording.objectives.declaring import OF_JOURNEYS, Objective
-from foundation_lab.recording.remembered import remembered
-from foundation_lab.recording.time_units import has_unknown_unit
 from foundation_lab.recording.work.declared.entities import HOW_TO_DECLARE
 from foundation_lab.recording.work.kinds import (
     JOURNEYS,
@@ -72,7 +72,7 @@ if TYPE_CHECKING:
     from foundation_lab.measures.metrics import Metric
     from foundation_lab.measures.periods import Period
     from foundation_lab.recording.events import Events
-    from foundation_lab.recording.schema import Facts
+    from foundation_lab.recording.manifest.schema import Facts
 
 UNKNOWN_UNIT: Final = (
     f"the SimPy model's unit of time is unknown; write a plain number, or {HOW_TO_DECLARE_A_UNIT}"

@@ -10,14 +10,14 @@ import msgspec
 
 from foundation_lab.analytics.streams.end_to_end import explored_streams
 from foundation_lab.analytics.streams.ledger import parts_of
-from foundation_lab.analytics.usage.reading import Usage
-from foundation_lab.analytics.usage.statistics import OF_REPLICA_SETS, rows_of_replica_sets
+from foundation_lab.analytics.utilisation.reading import Usage
+from foundation_lab.analytics.utilisation.statistics import OF_REPLICA_SETS, rows_of_replica_sets
 from foundation_lab.errors import UnknownName
+from foundation_lab.recording.cache.remembered import remembered
 from foundation_lab.recording.excerpt import whole_run
 from foundation_lab.recording.objectives.declaring import OF_JOURNEYS, Objective
 from foundation_lab.recording.objectives.names import is_of_outcomes, split
-from foundation_lab.recording.remembered import remembered
-from foundation_lab.recording.selections import split_selection
+from foundation_lab.recording.objectives.selections import split_selection
 from foundation_lab.recording.work import kinds
 from foundation_lab.recording.work.attributes import require_values
 from foundation_lab.recording.work.custom_events import is_nested, own_work_of
@@ -36,7 +36,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable
 
     from foundation_lab.recording.events import Events
-    from foundation_lab.recording.schema import Facts
+    from foundation_lab.recording.manifest.schema import Facts
 
 _MOST_CHOICES: Final = 8
 """The streams that an error lists; an application may have hundreds of spans."""

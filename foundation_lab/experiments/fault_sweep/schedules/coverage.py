@@ -11,7 +11,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from foundation_lab.faults import Fault
-    from foundation_lab.recording.schema import Defect
+    from foundation_lab.recording.manifest.schema import Defect
 
 
 @dataclass

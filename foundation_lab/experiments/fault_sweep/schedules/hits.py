@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from typing import TYPE_CHECKING, NamedTuple, TypeAlias, cast
 
-from foundation_lab.analytics.judging.limits import Limit
+from foundation_lab.analytics.verdicts.limits import Limit
 from foundation_lab.experiments.fault_sweep.cells import own_length
 from foundation_lab.experiments.fault_sweep.schedules.attempt import (
     Attempt,
@@ -13,12 +13,12 @@ from foundation_lab.experiments.fault_sweep.schedules.attempt import (
 from foundation_lab.experiments.fault_sweep.schedules.habits import Habit
 from foundation_lab.experiments.fault_sweep.search import Probe
 from foundation_lab.experiments.fault_sweep.trial import defects_in
-from foundation_lab.experiments.shrinking import broken_at
+from foundation_lab.experiments.harness.shrinking import broken_at
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
-    from foundation_lab.analytics.run_figures.outcome import Outcome
+    from foundation_lab.analytics.run_metrics.outcome import Outcome
 
 Rule: TypeAlias = str | Limit
 

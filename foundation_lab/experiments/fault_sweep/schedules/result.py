@@ -9,16 +9,16 @@ from typing import TYPE_CHECKING, Final
 
 import polars as pl
 
-from foundation_lab.analytics.judging.limits import Limit
+from foundation_lab.analytics.verdicts.limits import Limit
 from foundation_lab.documents.blocks import KeyFigure, Listing, Paragraph, Section
 from foundation_lab.documents.card import Card
 from foundation_lab.documents.frames import with_units
 from foundation_lab.documents.table import Column, Table
-from foundation_lab.experiments.display import marked_if_partial, named
 from foundation_lab.experiments.fault_sweep.findings import Lead, WithFindings, row_of
 from foundation_lab.experiments.fault_sweep.wording import PARTIAL
+from foundation_lab.experiments.harness.context import marked_if_partial, named
 from foundation_lab.prose import Note, code, sentence
-from foundation_lab.recording.schema import without_preamble
+from foundation_lab.recording.manifest.schema import without_preamble
 from foundation_lab.units.formatting import count_text, duration_text, first_few
 from foundation_lab.units.values import COUNT, SECONDS, TEXT
 

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Any
 
 import polars as pl
 
-from foundation_lab.recording.calls import open_requests
+from foundation_lab.recording.calls.table import open_requests
 from foundation_lab.recording.work.declared.span_table import span_table
 from foundation_lab.telemetry.events.request import Started
 

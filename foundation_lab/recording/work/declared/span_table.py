@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Final
 
 import polars as pl
 
-from foundation_lab.recording.remembered import once_per_recording
+from foundation_lab.recording.cache.remembered import once_per_recording
 from foundation_lab.recording.work.custom_events import own_ends, own_work_of
 from foundation_lab.telemetry.context import ABANDONED_FOR
 from foundation_lab.telemetry.pattern import StoredName

@@ -11,11 +11,11 @@ from typing import TYPE_CHECKING
 import numpy as np
 import polars as pl
 
-from foundation_lab.recording.call_roles import call_parts, has_role
-from foundation_lab.recording.calls import calls_of, compact_calls
+from foundation_lab.recording.calls.roles import call_parts, has_role
+from foundation_lab.recording.calls.table import calls_of, compact_calls
+from foundation_lab.recording.causes.origins import origins_of, sequences
+from foundation_lab.recording.causes.parents import causes_of, nearest_causes
 from foundation_lab.recording.excerpt import of_events, sequences_in_whole
-from foundation_lab.recording.origins import origins_of, sequences
-from foundation_lab.recording.parents import causes_of, nearest_causes
 from foundation_lab.recording.storage.columnwise import empty
 from foundation_lab.recording.traces.trees import NO_ROW, Trees, find_parents
 from foundation_lab.recording.work.journeys import parts

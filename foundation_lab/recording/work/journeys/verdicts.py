@@ -13,7 +13,7 @@ from foundation_lab.recording.work.journeys import parts
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from foundation_lab.recording.followed_work import FollowedWork
+    from foundation_lab.recording.manifest.followed_work import FollowedWork
     from foundation_lab.recording.work.kinds import Work
 
 _PARTS: Final = {

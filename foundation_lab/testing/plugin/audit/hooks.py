@@ -13,7 +13,7 @@ from foundation_lab.recording.recorder import WATCHERS
 from foundation_lab.testing.audit_notes import taking_notes
 from foundation_lab.testing.formatting import seconds
 from foundation_lab.testing.plugin.audit.emitted_names import EmittedNames
-from foundation_lab.testing.plugin.repetitions import BENCH
+from foundation_lab.testing.pytest_runs.repetitions import BENCH
 
 if TYPE_CHECKING:
     from collections.abc import Generator, Iterator

@@ -12,7 +12,7 @@ from foundation_lab.analytics.analyses.anomalies.findings import (
     Timeline,
     measure_outside,
 )
-from foundation_lab.analytics.explore.subjects import Label
+from foundation_lab.analytics.toolkit.subjects import Label
 from foundation_lab.measures.items import Items
 from foundation_lab.measures.study import Replicate
 from tests.analytics.analyses.anomalies.by_hand import RUN, TIMES, anomaly, during, findings

@@ -8,7 +8,7 @@ from scipy.signal import lfilter
 import foundation_lab as fl
 from foundation_lab import lab
 from foundation_lab.analytics.analyses.anomalies.novelty import _distances, novelty
-from tests.experiments.models import sweep_here
+from tests.experiments.harness.models import sweep_here
 
 STEP = 300
 DAY = 288

@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 
 from foundation_lab.analytics.analyses.anomalies.replicates import across_seeds, decided_by_seeds
-from foundation_lab.analytics.outcomes import Outcome
+from foundation_lab.analytics.stats.decision import Outcome
 from tests.analytics.analyses.anomalies.by_hand import TIMES, anomaly, during, findings
 
 

@@ -11,10 +11,10 @@ from foundation_lab import Backend, Simulation, Window, Workload, inject, lab, p
 from foundation_lab.agents import AgentRegistry, Coordinator, MajorityVote, Network
 from foundation_lab.analytics.analyses.correlations.analysis import examine
 from foundation_lab.analytics.analyses.correlations.dependencies import _awaited
-from foundation_lab.analytics.explore.query import Query
-from foundation_lab.analytics.explore.source import Source
+from foundation_lab.analytics.toolkit.query import Query
+from foundation_lab.analytics.toolkit.source import Source
 from foundation_lab.telemetry import emit
-from tests.experiments.models import sweep_here
+from tests.experiments.harness.models import sweep_here
 
 
 def shop(seed=1, factor=6):

@@ -10,7 +10,7 @@ from foundation_lab.analytics.analyses.correlations.evidence import Evidence, Se
 from foundation_lab.analytics.analyses.correlations.pairs import PAIRS
 from foundation_lab.analytics.analyses.correlations.ranking import findings_of
 from foundation_lab.analytics.analyses.correlations.stream_pairs import compare_streams, degradation
-from foundation_lab.analytics.named_series.grid import SERVICE, STREAM
+from foundation_lab.analytics.series.grid import SERVICE, STREAM
 
 RAMP = np.arange(40.0)
 

@@ -14,7 +14,7 @@ from foundation_lab import (
     poisson,
 )
 from foundation_lab.errors import UnknownName
-from foundation_lab.experiments import surveys
+from foundation_lab.experiments.sweep import surveys
 
 
 def shop(seed=1, error_rate=0.1):

@@ -18,8 +18,8 @@ from foundation_lab import (
 )
 from foundation_lab.analytics.analyses.trends.analysis import examine
 from foundation_lab.analytics.analyses.trends.findings import find_trends
-from foundation_lab.analytics.explore.query import Query
-from foundation_lab.analytics.explore.source import Source
+from foundation_lab.analytics.toolkit.query import Query
+from foundation_lab.analytics.toolkit.source import Source
 
 
 def kiosk(*faults, seed=1, rate=12, slots=40, service=0.02):

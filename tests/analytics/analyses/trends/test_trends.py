@@ -15,7 +15,7 @@ from foundation_lab.analytics.analyses.trends.history import (
     replicates,
 )
 from foundation_lab.measures.items import State
-from foundation_lab.recording.dataframes import Backdrop
+from foundation_lab.recording.frames.dataframes import Backdrop
 from foundation_lab.reporting.plotting import plot
 from tests.analytics.analyses.trends.work import as_work
 

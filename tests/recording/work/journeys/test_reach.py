@@ -1,7 +1,7 @@
 """The calls of each client's successful journeys, by which a comparison notices skipped steps."""
 
 from foundation_lab import Backend, Cache, Simulation, Workload, lab, timestamps
-from foundation_lab.analytics.changes.skipped_steps import reach_in
+from foundation_lab.analytics.comparisons.skipped_steps import reach_in
 
 
 def test_calls_and_cache_hits_are_counted_for_each_client():

@@ -5,7 +5,7 @@ import warnings
 import pytest
 
 from foundation_lab.errors import _Notice, is_notice, warn_without_failing
-from foundation_lab.experiments.running.worker_warnings import collected
+from foundation_lab.experiments.harness.executors.worker_warnings import collected
 from tests.testing.inner import run_pytest
 from tests.testing.plugin.outcomes import failed_tests, named
 

@@ -1,0 +1,1 @@
+"""What the frames and structs that analyses return say about themselves. Start with `captions`."""

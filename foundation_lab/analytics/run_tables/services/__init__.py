@@ -1,5 +1,0 @@
-"""One summary class for each kind of service that appears in summaries, tables and text.
-
-See `measures` for how fields are computed, and `analytics.description` for how they are
-displayed. To put a new class to use, add it to `kinds`, and a field for it to `reporting.Summary`.
-"""

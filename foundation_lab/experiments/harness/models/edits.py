@@ -1,0 +1,61 @@
+"""Tells whether a model function is still the one that made a run, and names what was edited.
+
+A run keeps the fingerprint of its model in parts, such as ``RATE``, ``CONFIG['slots']`` or
+``Shop.order``. Parts that the model changes itself, such as logs, counters and caches, are its
+state and not its definition, so they are no edits; see `carried_state`.
+"""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from typing import Any, Final
+from weakref import WeakKeyDictionary
+
+from foundation_lab.experiments.harness.run_cache.parts import CONTENTS, Part, digests_of_parts
+
+_STATE: Final[WeakKeyDictionary[Any, set[Part]]] = WeakKeyDictionary()
+"""The parts that any run of a function has changed; a log of errors stays empty in most runs."""
+
+
+class Definition:
+    """The code and the values of a model. Create it before a run, and call `settle` afterwards."""
+
+    def __init__(self, function: Any, arguments: dict[str, Any]) -> None:
+        self._function, self._arguments = function, arguments
+        self._digests = digests_of_parts(function, arguments)
+        self._state: set[Part] = set()
+        with suppress(TypeError):  # a callable object may have no hash
+            self._state = _STATE.setdefault(function, self._state)
+
+    def settle(self) -> None:
+        """Take what has changed during the run as the model's own state."""
+        before, after = self._digests, digests_of_parts(self._function, self._arguments)
+        self._state.update(changed_between(before, after))
+        known = {part.variable for part in before}
+        imported_by_the_run = {part: after[part] for part in after if part.variable not in known}
+        self._digests = before | imported_by_the_run
+
+    def edits(self) -> tuple[str, ...]:
+        """Return the names of the parts that have been changed since, but not by the model."""
+        now = digests_of_parts(self._function, self._arguments)
+        edited = changed_between(self._digests, now) - self._state
+        return tuple(sorted({str(part) for part in edited if CONTENTS not in part.path}))
+
+    def changed_by_runs(self) -> set[Part]:
+        """Return the parts of the model's own state that are no longer as before the run."""
+        if not self._state:
+            return set()
+        now = digests_of_parts(self._function, self._arguments)
+        return changed_between(self._digests, now) & self._state
+
+
+def has_recordings(function: Any) -> bool:
+    """Return whether a function has made a run in this process that may be replayed."""
+    with suppress(TypeError):
+        return function in _STATE
+    return False
+
+
+def changed_between(before: dict[Part, bytes], after: dict[Part, bytes]) -> set[Part]:
+    """Return the parts that differ. One that is added or removed changes the part around it."""
+    return {part for part in before.keys() & after.keys() if before[part] != after[part]}

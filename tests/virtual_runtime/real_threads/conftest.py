@@ -1,0 +1,3 @@
+from tests.virtual_runtime.patience import patience
+
+__all__ = ["patience"]
