@@ -92,7 +92,7 @@ def test_readme_example_loads_no_add_on(tmp_path: Path) -> None:
         [sys.executable, "-c", program], cwd=tmp_path, capture_output=True, text=True, check=False
     )
     assert run.returncode == 0, run.stderr
-    assert (tmp_path / "library.html").exists()
+    assert (tmp_path / "shop.html").exists()
 
 
 def test_every_module_with_a_process_wide_hook_is_documented() -> None:

@@ -2,11 +2,10 @@
 
 import re
 
-import nbformat
 import pytest
 
 from tests.manual import outputs
-from tests.manual.blocks import PAGES, README, ROOT, blocks_of, run_page
+from tests.manual.blocks import PAGES, README, ROOT, blocks_of, outdated_pictures, run_page
 
 TEXT = (ROOT / "README.md").read_text(encoding="utf-8")
 
@@ -15,9 +14,9 @@ def test_readme_shows_what_its_examples_give(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     names = run_page(README, tmp_path)
 
-    assert names["change"].findings
+    assert outdated_pictures(README, names) == [], "run `make outputs PAGES=../README`"
     assert not names["change"].regressions
-    assert (tmp_path / "library.html").exists()
+    assert (tmp_path / "shop.html").exists()
 
 
 def test_picture_shows_the_report_of_the_first_command(tmp_path):
@@ -41,11 +40,11 @@ def test_first_commands_need_no_posix_shell(page):
     assert not re.findall(r"(?m).*\\$|^(?:\$ )?[A-Z_]+=.*", text)
 
 
-def test_readme_and_tour_have_the_same_model():
-    example = next(block for block in blocks_of(README) if block.language == "python")
-    model = example.text.partition("def library")[2].strip()
-    tour = nbformat.read(ROOT / "notebooks/01_tour.ipynb", as_version=4)
-    assert tour.cells[1].source.partition("def library")[2] == model
+def test_first_screen_has_a_model_its_answer_its_picture_and_the_commands():
+    screen = TEXT.partition("\n## ")[0]
+    assert screen.count("\n") <= 45
+    assert re.findall(r"```(\w+)", screen) == ["python", "pycon", "sh", "sh"]
+    assert "](docs/pictures/" in screen
 
 
 @pytest.mark.parametrize(

@@ -95,9 +95,9 @@ def test_every_page_is_in_the_navigation(tmp_path):
 
 def test_navigation_and_index_list_the_guide_in_the_same_order():
     sections = YAML(typ="safe").load(ROOT / "docs/site/site.yml")["nav"]
-    (guide,) = (each["Guide"] for each in sections if "Guide" in each)
     index = (ROOT / "docs/README.md").read_text(encoding="utf-8")
-    assert re.findall(r"\((guide/\w+\.md)\)", index) == guide
+    page = re.compile(r"guide/\w+\.md")
+    assert page.findall(index) == page.findall(str(sections))
 
 
 def test_reference_lists_the_methods_of_base_classes_without_a_page() -> None:

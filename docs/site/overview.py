@@ -54,7 +54,7 @@ MAIN_NAMES = {
     },
     "Test": {
         "Simulation.add_objectives": "guide/slos",
-        "lab.gate": "guide/slos",
+        "lab.gate": "guide/test",
         "lab.fault_sweep": "guide/faults",
         "lab.explain": "guide/protocols",
         "testing.assert_event": "guide/test",

@@ -13,22 +13,29 @@ nav:
       - guide/install.md
       - guide/model.md
       - guide/explore.md
-      - guide/latency.md
-      - guide/dataframes.md
       - guide/replay.md
-      - guide/experiments.md
-      - guide/slos.md
-      - guide/faults.md
-      - guide/report.md
       - guide/test.md
-      - guide/races.md
-      - guide/services.md
-      - guide/agents.md
-      - guide/protocols.md
-      - guide/custom.md
-      - guide/simpy.md
-      - guide/application.md
-      - guide/alerts.md
+      - guide/report.md
+  - Recipes:
+      - Model more:
+          - guide/services.md
+          - guide/agents.md
+          - guide/custom.md
+      - Look deeper:
+          - guide/latency.md
+          - guide/dataframes.md
+      - Decide:
+          - guide/experiments.md
+          - guide/slos.md
+          - guide/alerts.md
+      - Find bugs:
+          - guide/assertions.md
+          - guide/faults.md
+          - guide/protocols.md
+          - guide/races.md
+      - Use existing code:
+          - guide/simpy.md
+          - guide/application.md
   - Reference:
       - components.md
       - scenarios.md

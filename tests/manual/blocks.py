@@ -7,9 +7,11 @@ import shlex
 import shutil
 import subprocess
 import sys
+from contextlib import contextmanager
 from pathlib import Path
 from typing import NamedTuple
 
+from foundation_lab import lab
 from tests.cli.running import command_line
 
 ROOT = Path(__file__).parents[2]
@@ -74,33 +76,58 @@ RECIPES = sorted(
 )
 """The guide, and other pages that show a terminal or a picture. Blocks build on each other."""
 
+PATH = tuple(f"guide/{name}" for name in ("model", "explore", "replay", "test", "report"))
+"""The pages that a newcomer reads in order. The first saves the model that the others import."""
+
 README = "../README"
 """The front page, whose blocks also run in order."""
 
 
-def prepare(page, folder):
-    """Put the files into a folder that the commands of a page read."""
+@contextmanager
+def prepared(page, folder):
+    """Put the files that a page reads into a folder, and let its code import them from there."""
     shutil.copytree(ROOT / "notebooks/data", folder / "notebooks/data")
-    for block in blocks_of(page):
-        if block.file:
-            (folder / block.file).write_text(block.text, encoding="utf-8")
+    earlier = blocks_of(PATH[0]) if page in PATH else []
+    files = {block.file: block.text for block in [*earlier, *blocks_of(page)] if block.file}
+    for name, text in files.items():
+        (folder / name).write_text(text, encoding="utf-8")
+    modules = [Path(name).stem for name in files if name.endswith(".py")]
+    others = {name: sys.modules.pop(name) for name in modules if name in sys.modules}
+    sys.path.insert(0, str(folder))
+    try:
+        yield
+    finally:
+        sys.path.remove(str(folder))
+        for name in modules:
+            sys.modules.pop(name, None)
+        sys.modules.update(others)
 
 
 def run_page(page, folder):
     """Run the blocks of a page in order and compare their outputs; return the names they define."""
-    prepare(page, folder)
     names = {"__name__": "docs"}
-    for block in blocks_of(page):
-        if block.language == "console":
-            run_console(block, folder)
-        elif block.figure:
-            shown = (path_of(page).parent / block.figure).read_text(encoding="utf-8")
-            drawn = draw(block, names)
-            advice = f"{block.figure} is out of date: run `make outputs PAGES={page}`"
-            assert SVG_TEXT.findall(shown) == SVG_TEXT.findall(drawn) != [], advice
-        elif block.language in {"python", "pycon"} and not block.file:
-            run_python(block, names)
+    with prepared(page, folder):
+        for block in blocks_of(page):
+            if block.language == "console":
+                run_console(block, folder)
+            elif block.figure:
+                shown = (path_of(page).parent / block.figure).read_text(encoding="utf-8")
+                drawn = draw(block, names)
+                advice = f"{block.figure} is out of date: run `make outputs PAGES={page}`"
+                assert SVG_TEXT.findall(shown) == SVG_TEXT.findall(drawn) != [], advice
+            elif block.language in {"python", "pycon"} and not block.file:
+                run_python(block, names)
     return names
+
+
+def outdated_pictures(page, names):
+    """Return the plots of a page whose labels are not those that its variables give now."""
+
+    def is_current(picture):
+        shown, drawn = picture.read_text(encoding="utf-8"), lab.plot(names[picture.stem]).svg()
+        return SVG_TEXT.findall(shown) == SVG_TEXT.findall(drawn) != []
+
+    return [each for each in pictures_of(page) if each.suffix == ".svg" and not is_current(each)]
 
 
 def is_shown(shown, printed):

@@ -30,7 +30,7 @@ from tests.manual.blocks import (
     is_shown,
     path_of,
     pictures_of,
-    prepare,
+    prepared,
     run_command,
     run_python,
 )
@@ -42,8 +42,7 @@ GAP = re.compile(r"^(\.\.\.\n)", re.MULTILINE)
 
 
 def update(page, folder):
-    """Run the blocks of a page in a folder, and write their outputs into the page."""
-    prepare(page, folder)
+    """Run the blocks of a page in its prepared folder, and write their outputs into the page."""
     text = path_of(page).read_text(encoding="utf-8")
     names = {"__name__": "docs"}
     for block in blocks_of(page):
@@ -117,7 +116,8 @@ def most_similar(excerpt, lines):
 
 def first_report(folder):
     """Run the command that ends the README's installation, and return the report that it writes."""
-    code, printed = run_command(blocks_of(README)[0].text.splitlines()[-1], folder)
+    installation = next(block for block in blocks_of(README) if block.language == "sh")
+    code, printed = run_command(installation.text.splitlines()[-1], folder)
     assert code == 0, printed
     (report,) = folder.glob("runs/*/report.html")
     return report
@@ -142,5 +142,5 @@ def take_picture(report, picture):
 
 if __name__ == "__main__":
     for page in sys.argv[1:] or (README, *RECIPES):
-        with tempfile.TemporaryDirectory() as folder, chdir(folder):
-            update(page, Path(folder))
+        with tempfile.TemporaryDirectory() as name, chdir(name), prepared(page, Path(name)):
+            update(page, Path(name))

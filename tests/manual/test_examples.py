@@ -12,6 +12,7 @@ from tests.manual.blocks import BLOCKS, RECIPES, run_command, run_python
 TESTED_ELSEWHERE = {
     "agent_frameworks": "tests/agents/recipes/test_recipes.py",
     "guide/test": "tests/manual/test_recipes.py",
+    "guide/assertions": "tests/manual/test_recipes.py",
     "guide/races": "tests/manual/test_recipes.py",
     "guide/application": "tests/manual/test_recipes.py",
 }

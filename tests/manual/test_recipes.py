@@ -1,21 +1,21 @@
 """Each recipe gives the output that its page shows."""
 
 import re
+from itertools import pairwise
 
 import pytest
 
-from foundation_lab import lab
 from tests.manual.blocks import (
+    PAGES,
+    PATH,
     RECIPES,
     ROOT,
     blocks_of,
+    outdated_pictures,
     path_of,
-    pictures_of,
     run_command,
     run_page,
 )
-
-LABEL = re.compile(r"<text[^>]*>(.*?)</text>")
 
 
 @pytest.mark.parametrize("page", RECIPES)
@@ -24,10 +24,22 @@ LABEL = re.compile(r"<text[^>]*>(.*?)</text>")
 def test_recipe_prints_what_its_page_shows(page, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     names = run_page(page, tmp_path)
-    for picture in pictures_of(page):
-        if picture.suffix == ".svg":
-            shown, drawn = picture.read_text(encoding="utf-8"), lab.plot(names[picture.stem]).svg()
-            assert LABEL.findall(shown) == LABEL.findall(drawn) != [], "run `make outputs`"
+    assert outdated_pictures(page, names) == [], "run `make outputs`"
+
+
+def paragraphs_of(page):
+    return path_of(page).read_text(encoding="utf-8").split("\n\n")
+
+
+def test_each_page_of_the_path_ends_with_a_link_to_the_next():
+    for page, following in pairwise(("guide/install", *PATH)):
+        assert f"]({path_of(following).name})" in paragraphs_of(page)[-1], page
+
+
+def test_every_other_page_of_the_guide_starts_with_a_question():
+    others = {page for page in PAGES if page.startswith("guide/")} - {"guide/install", *PATH}
+    assert others
+    assert [page for page in others if not re.match(r"[^.]+\?", paragraphs_of(page)[1])] == []
 
 
 def test_races_of_the_guide_pass_plain_pytest_and_are_mended_by_its_fixes(tmp_path):
