@@ -1,3 +1,4 @@
+import os
 import re
 import subprocess
 import sys
@@ -35,6 +36,26 @@ INSTALLS_A_HOOK = re.compile(
     r"|^ +(asyncio|os|socket|sys|threading|time|warnings)\.\w+ = ",
     re.MULTILINE,
 )
+
+ONE_REQUEST = """
+import inspect, sys
+from foundation_lab import Backend, Simulation, Workload, lab, poisson
+
+def model(seed=1):
+    sim = Simulation(seed)
+    Workload(sim, "web", poisson(rate=20), Backend(sim, "db", service_time=0.04).request)
+    return sim
+
+def note_call(frame, event, argument):
+    if frame.f_code.co_flags & inspect.CO_OPTIMIZED:  # a function, and no module or class body
+        files.add(frame.f_code.co_filename)
+
+files = set()
+sys.settrace(note_call)
+lab.run(model, until=5).report("run.html")
+sys.settrace(None)
+print(*files, sep="\\n")
+"""
 
 Arrow = tuple[str, str]
 
@@ -111,6 +132,29 @@ def test_every_module_with_a_process_wide_hook_is_documented() -> None:
 def test_documented_hooks_and_private_interfaces_name_existing_modules() -> None:
     places = paths_in((ROOT / "docs/internals.md").read_text(encoding="utf-8"))
     assert [place for place in places if not place.exists()] == []
+
+
+def test_architecture_names_existing_modules() -> None:
+    page = (ROOT / "ARCHITECTURE.md").read_text(encoding="utf-8")
+    places = set(paths_in(page)) - set(paths_in("`foundation_lab/` `__init__.py` `wording.py`"))
+    assert len(places) > 50
+    assert [place for place in places if not place.exists()] == []
+
+
+def test_request_passes_every_file_that_the_architecture_names_for_it(tmp_path: Path) -> None:
+    page = (ROOT / "ARCHITECTURE.md").read_text(encoding="utf-8")
+    named = paths_in(page.partition("## One request")[2].partition("\n## ")[0])
+    run = subprocess.run(
+        [sys.executable, "-c", ONE_REQUEST],
+        cwd=tmp_path,
+        env=os.environ | {"FOUNDATION_LAB_PURE": "1"},
+        capture_output=True,
+        text=True,
+        check=True,
+    )
+    called = {Path(file).as_posix().rpartition(PACKAGE)[2] for file in run.stdout.splitlines()}
+    assert named
+    assert {f"/{path.relative_to(ROOT / PACKAGE).as_posix()}" for path in named} - called == set()
 
 
 def test_only_the_command_line_imports_the_top_level_package() -> None:
