@@ -193,7 +193,7 @@ def _schedule(sim: Simulation, target: Any, fault: Fault, when: When) -> str:
     warn_if_foreign(sim, *(target.members if isinstance(target, Group) else [target]))
     fault_id = sim.faults.plan_id(fault.kind, target.name, when.label)
     stream = sim.stream(f"fault.{fault_id}")
-    checks = sim._ending.plausibility
+    checks = sim.end_of_run.plausibility
     checks.fault_planned(fault.kind, target.name, first_chance(when))
 
     def begin(seconds: float, cause: int | None = None) -> None:

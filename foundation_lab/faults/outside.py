@@ -88,7 +88,7 @@ class FaultChanges:
             # who prepares the simulation first, those faults are the model's own.
             created[sim] = not sim.faults.leaves_own_out
             sim.faults.leaves_own_out |= not self.keeps_own
-            sim._pending_injections.insert(0, partial(add, sim))
+            sim.pending_injections.insert(0, partial(add, sim))
 
         def add(sim: Simulation) -> None:
             if created[sim]:
@@ -98,7 +98,7 @@ class FaultChanges:
 
         with preparing_simulations([prepare] if self else []):
             yield
-        targets = [sim for sim in created if not (self.added and sim._only_records)]
+        targets = [sim for sim in created if not (self.added and sim.only_records)]
         if self.added and not targets:
             raise FaultRefused(
                 "Cannot apply inject=, because the model creates no Simulation. Faults need its "
@@ -126,5 +126,5 @@ def _schedule(sim: Simulation, fault: Fault) -> list[str]:
         first, *others = targets = targets_named(sim, fault.service, fault)
         return schedule_faults(sim, targets if others else first, replace(fault, service=""))
     except (ValueError, SchedulingError) as error:
-        sim._ending.abandon()
+        sim.end_of_run.abandon()
         raise FaultRefused(str(error)) from None

@@ -457,7 +457,7 @@ class _GuardedCallEnd(CallEnd):
         super().__exit__(_type, ending, _traceback)
         part = getattr(self._finished, "call_part", None)
         if isinstance(ending, Exception) and part and part.kind.role == "wrapper":
-            self._service.sim._origins.note(self._service, ending, wraps=True)
+            self._service.sim.failure_origins.note(self._service, ending, wraps=True)
         if failure is not None:
             raise failure from None
 

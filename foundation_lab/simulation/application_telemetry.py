@@ -65,7 +65,7 @@ class Observation:
             self._ticks.resume()
         was_running, self.is_running = self.is_running, True
         try:
-            ending = self._sim._ending
+            ending = self._sim.end_of_run
             with ending.foreign_use.watching(), self._listener, ending.running():
                 yield
         finally:

@@ -206,7 +206,7 @@ def _new_owner_after_process(process: Process, thing: object) -> Owner | None:
 def _receiver(process: Process) -> Owner | None:
     """Return the process or task that waits for the end of a process."""
     sim = process.env
-    loop = sim._coroutines.loop
+    loop = sim.coroutines.loop
     tasks = [] if loop is None else loop.pending_tasks()
     waits = {other: other._target for other in sim.living()}
     waits |= {

@@ -97,7 +97,7 @@ def request(
     draw = None if attributes is None else drawing(sim, client, attributes)
     # A recording finds attributes by the correlation id, so other attributes need another id.
     is_new = draw is not None or telemetry.running.context.correlation_id is None
-    with telemetry.context(correlation_id=sim._request_ids(client)() if is_new else None):
+    with telemetry.context(correlation_id=sim.request_ids(client)() if is_new else None):
         if is_new:
             _give_attributes(sim, RequestAttributes({}, client))
         return (yield from entered(Ledger(sim, client, draw), call))
@@ -117,11 +117,13 @@ def entered(ledger: Ledger, call: Callable[[], Any]) -> Generator[Any, Any, str]
                 from foundation_lab.simulation.checks import uncalled_functions  # noqa: PLC0415  (for a fast start)
 
                 is_instant = sim.now == started
-                uncalled_functions.check_request(sim._ending, call, result, is_instant=is_instant)
+                uncalled_functions.check_request(
+                    sim.end_of_run, call, result, is_instant=is_instant
+                )
             listed = unstarted_call_in(result) if type(result) in {list, tuple} else None
             del result
             if listed is not None and listed() is None:
-                sim._ending.note_skipped_work(
+                sim.end_of_run.note_skipped_work(
                     f"A request from {client!r} returned a list or tuple of calls, which never "
                     "started. Write a function that makes each call with 'yield from'."
                 )

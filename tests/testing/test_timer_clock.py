@@ -10,4 +10,4 @@ def test_timer_does_not_read_the_virtual_clock():
         timer = TimerThread(lambda: 60)
         timer.start(60)
         timer.stop()
-        assert sim._coroutines.clock.all_reads == 0
+        assert sim.coroutines.clock.all_reads == 0

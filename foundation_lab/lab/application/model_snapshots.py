@@ -76,7 +76,7 @@ class ModelSnapshots:
         self.is_requested = False
         run, recorder, began = self._run, self._run.sim.recorder, CLOCKS["perf_counter"]()
         with EMITTING, recorder.deferring_mismatches():  # the model's own threads may emit
-            facts = run.sim._facts()
+            facts = run.sim.recording_facts()
             if run.sim is not run.env:
                 facts = replace(facts, until=float(run._now()), has_run=True)
             self._latest = run.in_seconds(Recording.of(recorder, facts))

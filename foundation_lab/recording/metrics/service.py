@@ -261,10 +261,10 @@ def interpreter_figures() -> dict[str, Callable[[], float]]:
 
 def engine_figures(sim: Any) -> dict[str, Callable[[], float]]:
     """Return functions that read the size of a simulation: its queue, processes and events."""
-    if not hasattr(sim, "_later"):  # a real application
+    if not hasattr(sim, "count_scheduled"):  # a real application
         return {}
     return {
-        "simulation_queued_events": lambda: len(sim._later) + len(sim._ready) + len(sim._urgent),
-        "simulation_processes": lambda: len(sim._living),
+        "simulation_queued_events": sim.count_scheduled,
+        "simulation_processes": lambda: len(sim.living()),
         "simulation_recorded_events_total": lambda: sim.telemetry.sequence,
     }

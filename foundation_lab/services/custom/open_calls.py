@@ -159,7 +159,7 @@ class OpenCalls:
                 outcome, error = sim.outcome_of(raised), error_name(raised)
                 self._finishes(service.name, operation, outcome, error, sim._now - began)
             if isinstance(raised, Exception):
-                sim._origins.note(service, raised, wraps=operation == "call")
+                sim.failure_origins.note(service, raised, wraps=operation == "call")
             raise
         if self._records:
             self._finishes(service.name, operation, "ok", None, sim._now - began)

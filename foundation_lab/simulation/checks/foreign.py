@@ -46,7 +46,7 @@ def warn_if_foreign(sim: Simulation, *components: object) -> None:
         # Only components have a `kind`. Any other object may raise from its `__getattr__`, or be a
         # test harness whose `sim` has not been updated yet.
         owner = getattr(component, "sim", sim) if hasattr(type(component), "kind") else sim
-        if owner is not sim and hasattr(owner, "_ending"):
+        if owner is not sim and hasattr(owner, "end_of_run"):
             _warn(sim, f"The {_title(component)} belongs to a different simulation.")
 
 
@@ -62,7 +62,7 @@ class ForeignUse:
         self._sim = sim
         self._runs = 0
         self._earlier = [
-            (link, other._runs) for link in _THREAD.simulations if (other := link()) is not None
+            (link, other.run_count) for link in _THREAD.simulations if (other := link()) is not None
         ]
         if current_call() is None:  # those of a model function end with its run
             # Collecting a simulation runs its processes' cleanup code, which looks like activity.
@@ -101,10 +101,10 @@ class ForeignUse:
         listening = [each.bus for each in SIMULATIONS.copy()]
         # Simulations that are built together and then stepped by hand may be coupled on purpose.
         # That is impossible under `lab.run`, which runs one from start to end.
-        is_managed = self._sim._ending.is_managed
+        is_managed = self._sim.end_of_run.is_managed
         for link, runs in self._earlier:
             other = link() if runs or is_managed else None
-            if other is not None and other._runs == runs and other.telemetry not in listening:
+            if other is not None and other.run_count == runs and other.telemetry not in listening:
                 yield other
 
     def _warn_of_activity(self, other: Simulation) -> None:
@@ -122,7 +122,7 @@ def _activity(sim: Simulation) -> tuple[int, int]:
     """Return the numbers of emitted and scheduled events, which are constant in an unused one."""
     # A simulation without components may just be collecting the events of an application.
     emitted = sim.telemetry.sequence + sim.telemetry._ignored if sim.components else 0
-    return emitted, len(sim._later) + len(sim._ready) + len(sim._urgent)
+    return emitted, sim.count_scheduled()
 
 
 def _title(component: Any) -> str:
@@ -131,7 +131,7 @@ def _title(component: Any) -> str:
 
 
 def _warn(sim: Simulation, problem: str) -> None:
-    sim._ending.advise(f"{problem} {USE_ONE_SIMULATION}", ForeignComponent)
+    sim.end_of_run.advise(f"{problem} {USE_ONE_SIMULATION}", ForeignComponent)
 
 
 class _Thread(threading.local):

@@ -125,7 +125,7 @@ class Plausibility:
 
     def fault_planned(self, kind: str, target: str, start: float) -> None:
         """Note a fault that cannot begin before `start`."""
-        is_from_setup = not self._sim._observation.is_running
+        is_from_setup = not self._sim.observation.is_running
         self._planned.append(_PlannedFault(start, kind, target, is_from_setup))
 
     def fault_due(self, target: str, *, has_effect: bool) -> None:
@@ -170,7 +170,7 @@ class Plausibility:
         # A handler of events only observes the work, although it runs in the same process.
         if is_in_work and self._sim.telemetry._handling == NO_CAUSE:
             place = place_of_users_code(reversed(stack))
-            self._sim._ending.note_skipped_work(
+            self._sim.end_of_run.note_skipped_work(
                 f"The call time.sleep(){place} took no virtual time. Use 'yield "
                 "sim.timeout(seconds)' instead."
             )
@@ -190,7 +190,7 @@ class Plausibility:
 
     def _late_faults(self) -> Iterator[str]:
         sim = self._sim
-        if not (self._planned and sim._runs and sim._outcome() == "complete"):
+        if not (self._planned and sim.run_count and sim._outcome() == "complete"):
             return
         if math.isinf(sim.peek()):  # the run went on until nothing was left to happen
             return
@@ -220,7 +220,7 @@ def note_unused_wait(wait: Event, text: str) -> None:
     """Note a discarded wait. Outside a process, it may just keep the simulation going."""
     for checks in _in_a_process():
         if wait.env is checks._env:
-            checks._sim._ending.note_skipped_work(text)
+            checks._sim.end_of_run.note_skipped_work(text)
 
 
 def warn_of_lost_waits(cautions: Iterable[Caution]) -> None:

@@ -93,7 +93,7 @@ class Engine:
         """Let the model emit events again, which are not kept."""
         self.sim.recorder.stop_keeping()
         self.sim.faults.admit_no_new()  # later faults say nothing about the run
-        self.sim._load_limit.most_requests = math.inf  # the steps are limited instead
+        self.sim.load_limit.most_requests = math.inf  # the steps are limited instead
         with self.sim.telemetry._reopened():
             yield
 
@@ -154,7 +154,7 @@ class Engine:
     def waits(self) -> dict[Any, Any]:
         """Return what each worker waits for. A worker that has taken a step has another value."""
         waits = {process: process._target for process in self.sim._living}
-        if (loop := self.sim._coroutines.loop) is not None:
+        if (loop := self.sim.coroutines.loop) is not None:
             waits |= {task: task._fut_waiter for task in loop.pending_tasks()}
         return waits
 

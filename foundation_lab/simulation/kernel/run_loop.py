@@ -91,7 +91,7 @@ def process_until_stopped(
     Raises:
         LivelockError: Time has not advanced for too long; see `Environment.longest_instant`.
     """
-    env._runs += 1
+    env.run_count += 1
     note_use(env)
     if getattr(env.step, "__func__", None) is not type(env)._step:
         while True:  # `step` was overridden, for example by a monitor
@@ -118,10 +118,10 @@ def process_until_stopped(
 def note_use(env: Environment) -> None:
     """Note that an environment is created or run, and so that the one before it was left."""
     USES[0] += 1
-    env._uses += 1
+    env.use_count += 1
     before = _LAST_USED[0]()
     if before is not None and before is not env:
-        before._was_left = True
+        before.was_left = True
     _LAST_USED[0] = ref(env)
 
 
@@ -259,7 +259,7 @@ def process_events(  # noqa: C901, PLR0912, PLR0915  (a call would double the co
 
 
 def _look_for_a_storm(env: Environment) -> None:
-    scheduled = len(env._later) + len(env._ready) + len(env._urgent)
+    scheduled = env.count_scheduled()
     env._storm_watch.look(max(scheduled, len(env._living)), env._now, PROGRESS_EVERY)
 
 

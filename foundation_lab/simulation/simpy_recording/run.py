@@ -108,14 +108,14 @@ class Run:
             if is_simulation
             else Simulation(seed, name=name, initial_time=self._start, row_limit=row_limit)
         )
-        self.sim._only_records = not is_simulation
+        self.sim.only_records = not is_simulation
         if warm_up is not None:  # rates must not count the time before the start
-            warn_if_warm_up_is_idle(warm_up, self.sim._clock_began_at)
-            warm_up = max(warm_up, self.sim._clock_began_at)
+            warn_if_warm_up_is_idle(warm_up, self.sim.clock_began_at)
+            warm_up = max(warm_up, self.sim.clock_began_at)
         self.sim.warm_up = warm_up
-        self.sim._ending.plausibility.watch(env)
+        self.sim.end_of_run.plausibility.watch(env)
         self.request_numbers = count(1)
-        self.sim._facts_of_simpy_model = self._facts
+        self.sim.facts_of_simpy_model = self._facts
         self.requesters = array("I")
         self._starters, self._awaited, self._joined = array("i"), array("i"), array("i")
         self._askers, self._unattended, self._span_ends = array("i"), array("i"), array("i")
@@ -356,10 +356,10 @@ class Run:
         inner = receiver()
         if inner is self._outer_receiver:
             inner = None
-        if self.sim is self.env or (inner and inner._clock._observation.is_running):
+        if self.sim is self.env or (inner and inner._clock.observation.is_running):
             return None
         if self._bus is None:
-            self._bus = self.sim._ending.plausibility.bus = ModelBus(self)
+            self._bus = self.sim.end_of_run.plausibility.bus = ModelBus(self)
             if (call := current_call()) is not None:  # only spans can be followed beyond the run
                 call.last_plain_run = self
         return self._bus
@@ -414,7 +414,7 @@ class Run:
     def fail(self, error: BaseException) -> None:
         """Mark the recording as partial, because an exception ended the model."""
         if isinstance(error, KeyboardInterrupt):
-            self.sim.stopped = self.sim._ending.is_interrupted = True
+            self.sim.stopped = self.sim.end_of_run.is_interrupted = True
         elif not isinstance(error, SystemExit):
             self.sim.failure = f"{type(error).__name__}: {message_of(error)}"
 
@@ -425,7 +425,7 @@ class Run:
         self._end_open_waits()
         self.name_resources()
         self._assigned.compare()
-        self.sim._facts_of_simpy_model = self._facts().copy  # later changes are not recorded
+        self.sim.facts_of_simpy_model = self._facts().copy  # later changes are not recorded
         self._final = self.recording()
         self._assigned.close()
         self._emit_process = self._emit_wait = self._emit_priority = _ignore

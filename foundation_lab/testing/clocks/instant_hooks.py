@@ -44,7 +44,7 @@ class Window(InstantEndHook):
 
     def _run(self, before: float) -> None:
         self.over = "deadline"
-        if nothing_left(self._sim) and not self._sim._coroutines.loops_are_blocked:
+        if nothing_left(self._sim) and not self._sim.coroutines.loops_are_blocked:
             self.over = "quiet"
             self._sim._now = before  # the engine's own name for `now`
         if self._on_end is None:

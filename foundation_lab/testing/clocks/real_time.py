@@ -92,7 +92,7 @@ class RealTime:
     def is_in_charge(self) -> bool:
         """Whether the simulation has no model and no virtual time."""
         sim = self._sim
-        if sim.components or sim._living or sim._coroutines.clock is not None:
+        if sim.components or sim._living or sim.coroutines.clock is not None:
             return False
         with EMITTING:
             return sim.now == self._now and nothing_left(sim)
@@ -121,7 +121,7 @@ class RealTime:
             before, self._read_at = self._read_at, real_now()
             if self.is_following and self.is_in_charge:
                 self._now += self._read_at - before
-                self._sim._observation.skip_to(self._now)
+                self._sim.observation.skip_to(self._now)
 
     @contextmanager
     def yielded(self) -> Iterator[None]:

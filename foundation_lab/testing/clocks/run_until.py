@@ -88,10 +88,10 @@ def run_empty(sim: Simulation) -> Ending:
 
     A true run would visit the deadline, where real threads could stamp their events.
     """
-    sim._runs += 1
+    sim.run_count += 1
     note_use(sim)
     sim.go_on()
-    with sim._observation.running():  # its end delivers batches of events
+    with sim.observation.running():  # its end delivers batches of events
         return Ending("quiet")
 
 
@@ -106,15 +106,15 @@ def advance(
     deadline = sim.now + within
     watch, guard = Watch(current().wall), _Guard(sim)
     before = sim.running
-    sim._runs += 1
+    sim.run_count += 1
     try:
         with watch:
             if done():
                 return DONE
             sim.go_on()
-            sim._prepare_to_run()
+            sim.prepare_to_run()
             sim.running = True
-            with sim._observation.running() if receives else nullcontext():
+            with sim.observation.running() if receives else nullcontext():
                 return _step_by_step(sim, done, deadline, lambda: guard.look(watch, 1))
     except _Livelock:
         return _livelock(sim)
@@ -225,7 +225,7 @@ def is_on_the_clock(loop: Any, sim: Simulation) -> bool:
 
 def is_of_a_suite(sim: Simulation) -> bool:
     """Return whether a simulation runs tests that were written for real time."""
-    poller = sim._coroutines.poller
+    poller = sim.coroutines.poller
     return poller is not None and poller.is_of_a_suite
 
 

@@ -76,9 +76,9 @@ def _own_simulation(request: pytest.FixtureRequest, bench: Bench) -> Iterator[Si
     simulation = bench.trial.simulation(order=order, name=name, failures=failures, start=start)
     bench.use(simulation)
     simulation.remembers = True
-    simulation._ending.purpose = "experiment" if bench.is_a_round else "run"
+    simulation.end_of_run.purpose = "experiment" if bench.is_a_round else "run"
     if bench.run is None:
-        simulation._ending.watch_calls()
+        simulation.end_of_run.watch_calls()
     real_time = real_time_of(simulation)
     real_time.may_get_a_model = not is_needed_only_by(request.node, "sim", (*BOUND, "events"))
     real_time.is_repeated = bench.is_a_round
@@ -96,7 +96,7 @@ def _own_simulation(request: pytest.FixtureRequest, bench: Bench) -> Iterator[Si
         if bench.passed:
             _conclude(monitors, request, bench)
             simulation.check_invariants()
-            poller = simulation._coroutines.poller
+            poller = simulation.coroutines.poller
             if poller is not None and poller.network is not None:
                 poller.network.fault_check.raise_unapplied()
             if bench.plan.leaks != "allow":
@@ -106,7 +106,7 @@ def _own_simulation(request: pytest.FixtureRequest, bench: Bench) -> Iterator[Si
             _warn_of_pending_expectations(simulation)
             if bench.run is None:  # a search judges dead tasks itself
                 _warn_of_defects(simulation, request.node)
-                if simulation._objectives:
+                if simulation.declared_objectives:
                     warn_of_objectives(simulation)
     finally:
         simulation.telemetry.seal()
@@ -126,7 +126,7 @@ def _watching_calls(simulation: Simulation, item: Any) -> Iterator[None]:
 
     def add_the_first(component: Component) -> None:
         type(simulation).add(simulation, component)
-        calls = simulation._ending._calls
+        calls = simulation.end_of_run._calls
         if calls is None or simulation.running:  # a run has its own watch, which ends with it
             return
         from foundation_lab.services.catalogue import built_in_services  # noqa: PLC0415  (heavy)
@@ -148,10 +148,10 @@ def _warn_of_defects(simulation: Simulation, item: Any) -> None:
     from foundation_lab.simulation.checks.end_of_run import warn_of_defects  # noqa: PLC0415  (heavy)
     from foundation_lab.testing.vacuity.vacuous import UnstartedCall  # noqa: PLC0415  (as the others)
 
-    defects = simulation._ending.conclude()
+    defects = simulation.end_of_run.conclude()
     unstarted = [defect.text for defect in defects if defect.kind == "unstarted"]
     idle = None
-    if not simulation._runs and (simulation._living or simulation._coroutines.loop is not None):
+    if not simulation.run_count and (simulation._living or simulation.coroutines.loop is not None):
         from foundation_lab.testing.vacuity.activity import why_nothing_ran  # noqa: PLC0415  (heavy)
 
         idle = why_nothing_ran(simulation, getattr(item, "originalname", ""))

@@ -47,26 +47,30 @@ class Period:
 
     def __init__(self, sim: Simulation, application: Application | None = None) -> None:
         self._sim = sim
-        self._began = (sim._runs, sim.now)
+        self._began = (sim.run_count, sim.now)
         self._sequence = sim.telemetry.sequence
         self._application = application or Application(sim)
         self._had_work = sim.peek() < math.inf
-        self._uses_of_others = USES[0] - sim._uses
+        self._uses_of_others = USES[0] - sim.use_count
         self._unstarted = set(map(id, unstarted(sim)))
         self._under_way = {id(each) for each in sim._living if each._target is not STARTING}
 
     def why_elsewhere(self) -> str | None:
         """Return a reason if the watched simulation was never used, while another one was."""
         sim = self._sim
-        is_unused = not sim._runs or not (sim.telemetry.sequence or self._had_work)
-        if not (is_unused and sim._was_left) or self._has_events or sim.peek() < math.inf:
+        is_unused = not sim.run_count or not (sim.telemetry.sequence or self._had_work)
+        if not (is_unused and sim.was_left) or self._has_events or sim.peek() < math.inf:
             return None
         return _ELSEWHERE.format(sim.name)
 
     def doubt_about_others(self) -> Doubt | None:
         """Like `why_elsewhere`, for the simulation of a suite, which earlier tests have used."""
         is_shared = is_of_a_suite(self._sim)
-        if is_shared and not self._has_events and USES[0] - self._sim._uses > self._uses_of_others:
+        if (
+            is_shared
+            and not self._has_events
+            and USES[0] - self._sim.use_count > self._uses_of_others
+        ):
             return Doubt(_ELSEWHERE.format(self._sim.name), Evidence.OTHER_WORK)
         return None
 
@@ -78,7 +82,7 @@ class Period:
         sim = self._sim
         if sim.running or sim.active_process is not None:
             return None
-        if (sim._runs, sim.now) != self._began:
+        if (sim.run_count, sim.now) != self._began:
             return self.why_elsewhere()
         has_new_work = any(id(each) not in self._unstarted for each in unstarted(sim))
         has_old_work = sim.peek() < math.inf and not (self._has_events or only_new_work)
@@ -94,7 +98,7 @@ class Period:
         sim = self._sim
         if sim.now != self._began[1] or sim.peek() == math.inf:
             return None
-        loop = sim._coroutines.loop
+        loop = sim.coroutines.loop
         has_new_work = any(
             not each.daemon and id(each) not in self._under_way for each in sim._living
         )
@@ -144,7 +148,7 @@ def why_too_early(recording: Recording) -> str | None:
 
 def unstarted_calls(sim: Simulation) -> list[str]:
     """Return a sentence on each line whose calls never started, as the end of a run would."""
-    calls = sim._ending._calls
+    calls = sim.end_of_run._calls
     return [] if calls is None else calls.unstarted()
 
 
@@ -154,8 +158,8 @@ def doubt_about_result(sim: Simulation, result: object) -> Doubt | None:
     calls = [each for each in _items_in(result) if is_unstarted(each) and each not in handed_over]
     if not calls:
         return None
-    if sim._ending._calls is not None:
-        sim._ending._calls.forget(set(calls))
+    if sim.end_of_run._calls is not None:
+        sim.end_of_run._calls.forget(set(calls))
     frame = getattr(calls[0], "gi_frame", None)  # a generator of the user's may be data
     is_a_call = frame is None or frame.f_globals["__name__"].startswith("foundation_lab.")
     name = calls[0].__qualname__.rpartition("<locals>.")[2].partition("._")[0]
@@ -200,7 +204,7 @@ def unstarted(sim: Simulation) -> list[Any]:
     """Return the generators of processes and the coroutines of tasks that have taken no step."""
     found: list[Any] = [each._generator for each in sim._living if each._target is STARTING]
     found = [each for each in found if is_unstarted(each)]
-    loop = sim._coroutines.loop
+    loop = sim.coroutines.loop
     coroutines = [task.get_coro() for task in loop.pending_tasks()] if loop is not None else []
     return found + [each for each in coroutines if is_unstarted(each)]
 

@@ -53,7 +53,7 @@ _monotonic, _sleep = partial(time.monotonic), partial(time.sleep)  # noqa: TID25
 
 def poller_of(sim: Simulation) -> Poller:
     """Return the poller of a simulation."""
-    coroutines = sim._coroutines
+    coroutines = sim.coroutines
     if coroutines.poller is None:
         coroutines.poller = Poller(sim)
     return coroutines.poller

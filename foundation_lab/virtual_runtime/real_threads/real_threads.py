@@ -242,7 +242,7 @@ class RealThreads(Hold):
         with self.clock.shown():
             self._set_timer(inf)
             self._give_turns()
-            loop = self.sim._coroutines.loop
+            loop = self.sim.coroutines.loop
             has_events = self.sim.peek() < inf
             has_more_work = has_events or (loop is not None and bool(loop.pending_tasks()))
             self._set_timer(self._next_deadline(include_daemons=has_more_work))

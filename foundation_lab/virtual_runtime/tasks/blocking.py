@@ -47,7 +47,7 @@ def block_the_loop(sim: Simulation, event: Any) -> Any:
         BaseException: The exception of a failed event.
     """
     active, late, ending = sim._active_proc, [], None
-    coroutines = sim._coroutines
+    coroutines = sim.coroutines
     before, coroutines.loops_are_blocked = coroutines.loops_are_blocked, True
     try:
         while event._waiter is not GONE:

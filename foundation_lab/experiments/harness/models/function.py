@@ -302,13 +302,13 @@ class FunctionSource:
                 f"{self.name} returned a value of type {type(sim).__name__}, so there is no "
                 "simulation to build. Return a Simulation, which is also a SimPy environment."
             )
-        if sim._runs:
+        if sim.run_count:
             raise TypeError(
                 f"{self.name} already ran its simulation to t={sim.now:g} s. Return the simulation "
                 "without running it."
             )
         source._require_seed(sim)
-        sim._ending.is_silent = True
+        sim.end_of_run.is_silent = True
         return sim
 
     def warn_if_redefined(self) -> None:
@@ -569,7 +569,7 @@ class FunctionSource:
         with self._surroundings(), self._recording_block() if self.is_watched else nullcontext():
             returned = called(self, end)
             if isinstance(returned, Simulation):
-                if not returned._runs:
+                if not returned.run_count:
                     obstacle = None
                 if prepare is not None:
                     prepare(returned)
@@ -589,7 +589,7 @@ class FunctionSource:
 
     def _finish(self, sim: Simulation, end: float | None, **watching: Any) -> None:
         """Run a simulation to the end, unless the function has done so."""
-        if sim._runs and (end is None or self._takes_until):
+        if sim.run_count and (end is None or self._takes_until):
             return
         if end is None:
             raise UnusableModel(
@@ -598,7 +598,7 @@ class FunctionSource:
             )
         if not (reached(end, sim.now) or sim.telemetry.sealed):
             complete(sim, end, **watching)
-        elif not sim._runs:
+        elif not sim.run_count:
             raise UnusableModel(
                 f"The simulation in {self.name} starts at t={sim.now:g} s, so it cannot run "
                 f"until={end:g}. Pass a later time."
@@ -768,7 +768,7 @@ class FunctionModel:
         with source._calling("repeat") as call:
             result, _ = source._run(prepare, source.until if until is None else until)
             result, sim = _concluded(result, call), cast("Simulation", call.last_run)
-            if sim._ending.has_unawaited_tasks:
+            if sim.end_of_run.has_unawaited_tasks:
                 return None
             return result if isinstance(result, Recording | Aggregates) else _kept_by(sim)
 
@@ -776,7 +776,7 @@ class FunctionModel:
 def _conclude_once(sim: Simulation) -> None:
     """Give a simulation its ending if the function has run it itself."""
     if not sim.telemetry.sealed:
-        sim._ending.conclude()
+        sim.end_of_run.conclude()
 
 
 def _concluded(result: Any, call: ModelCall) -> Any:
@@ -785,7 +785,7 @@ def _concluded(result: Any, call: ModelCall) -> Any:
     if sim is not None:
         _conclude_once(sim)
     found = [*call.defects, *as_defects("unstarted", call.calls.unstarted())]
-    rules = {} if sim is None else dict(sim._ending.rules)
+    rules = {} if sim is None else dict(sim.end_of_run.rules)
     if not isinstance(result, Recording | Aggregates):
         findings = tuple(dict.fromkeys(found)), call.cautions, rules
         return WithDefects(result, *findings) if any(findings) else result
@@ -804,11 +804,11 @@ def _drained(result: Any, sim: Simulation, permit: Permit) -> Any:
     """Return a result with what becomes of the suspect work and tasks of its simulation."""
     if isinstance(result, Recording | Aggregates):
         return drained(sim, result, permit)
-    if not (isinstance(result, WithDefects) and sim._ending.has_unawaited_tasks):
+    if not (isinstance(result, WithDefects) and sim.end_of_run.has_unawaited_tasks):
         return result
-    known = set(sim._ending.defects)
+    known = set(sim.end_of_run.defects)
     facts = drained(sim, _kept_by(sim), permit).facts
-    withdrawn = known - set(sim._ending.defects)
+    withdrawn = known - set(sim.end_of_run.defects)
     defects = tuple(defect for defect in result.defects if defect not in withdrawn)
     cautions = tuple(dict.fromkeys([*result.cautions, *facts.cautions]))
     has_findings = defects or cautions or result.rules

@@ -87,8 +87,8 @@ class LoggedResources:
         watched = sum(ref(each._watch.resource) in sim.resources for each in self._logs)
         # The waits at a main loop's own resources are part of those that its service declares.
         loops = {f"{each.name}.main" for each in found if each.kind == CUSTOM_SERVICE}
-        known = sum(number for name, number in sim._resources_ever.items() if name not in loops)
-        is_recorded = sim._facts_of_simpy_model is not dict  # `lab.record` watches them all
+        known = sum(number for name, number in sim.resources_ever.items() if name not in loops)
+        is_recorded = sim.facts_of_simpy_model is not dict  # `lab.record` watches them all
         if sim.components and known > watched and not is_recorded:
             return (*found, ResourceFacts(UNOBSERVED, ""))
         return found
