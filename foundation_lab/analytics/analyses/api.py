@@ -6,7 +6,6 @@ from dataclasses import replace
 from functools import partial
 from typing import Literal
 
-from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.analytics.analyses import referrals
 from foundation_lab.analytics.analyses.correlations import analysis as _correlations
 from foundation_lab.analytics.analyses.histogram import analysis as _histogram
@@ -14,12 +13,21 @@ from foundation_lab.analytics.analyses.percentiles import analysis as _percentil
 from foundation_lab.analytics.analyses.trends import analysis as _trends
 from foundation_lab.analytics.inputs.arguments import require_not_negative
 from foundation_lab.analytics.stats.quantiles import NumberList, as_quantiles
-from foundation_lab.analytics.toolkit.dispatch import study_of, survey_of
-from foundation_lab.analytics.toolkit.query import Data, Failed, Names, Query, as_names
-from foundation_lab.analytics.toolkit.result import Analysis
-from foundation_lab.analytics.toolkit.windows import Length, Windows
-from foundation_lab.recording.inputs.opening import opens_paths
-from foundation_lab.units.clock import Moment
+from foundation_lab.analytics.toolkit import (
+    Analysis,
+    Data,
+    Failed,
+    Length,
+    Moment,
+    Names,
+    Query,
+    Windows,
+    as_names,
+    explains_keywords,
+    opens_paths,
+    study_of,
+    survey_of,
+)
 from foundation_lab.units.quantities import many, seconds
 
 

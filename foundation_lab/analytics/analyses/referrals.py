@@ -15,13 +15,13 @@ from foundation_lab.analytics.analyses.trends.history import ERROR_RATE
 from foundation_lab.analytics.analyses.trends.templates import Shape
 from foundation_lab.analytics.inputs.runs import Sweep
 from foundation_lab.analytics.stats.decision import Outcome
-from foundation_lab.analytics.toolkit.dispatch import sources_of, survey_of
+from foundation_lab.analytics.toolkit import sources_of, survey_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
     from foundation_lab.analytics.analyses.trends.findings import Finding
-    from foundation_lab.analytics.toolkit.query import Query
+    from foundation_lab.analytics.toolkit import Query
 
 
 def shown_by_trends(

@@ -13,18 +13,17 @@ import polars as pl
 
 from foundation_lab.analytics.analyses.breakdown.wording import on_largest_spans
 from foundation_lab.analytics.analyses.correlations.inner_spans import self_times, span_names
+from foundation_lab.analytics.toolkit import Formatter, code
 from foundation_lab.analytics.utilisation.blocking import NEGLIGIBLE
-from foundation_lab.prose import code
 from foundation_lab.recording.work.custom_events import own_work_of
 from foundation_lab.recording.work.declared.span_tree import span_tree
 from foundation_lab.recording.work.kinds import work_named, work_of
 from foundation_lab.units.formatting import duration_text, joined
-from foundation_lab.units.values import Formatter
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
-    from foundation_lab.analytics.toolkit.result import Analysis
+    from foundation_lab.analytics.toolkit import Analysis
     from foundation_lab.recording.events import Events
     from foundation_lab.recording.work.declared.span_tree import SpanTree
 

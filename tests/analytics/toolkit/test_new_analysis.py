@@ -1,14 +1,15 @@
 """The analysis in "How to add an analysis" gets everything that the page promises."""
 
+import re
+from pathlib import Path
+
 import polars as pl
 import pytest
 import simpy
 
 from foundation_lab import lab
-from foundation_lab.analytics.toolkit.dispatch import survey_of
-from foundation_lab.analytics.toolkit.query import Query
-from foundation_lab.analytics.toolkit.survey import Row
-from foundation_lab.units.values import SHARE, TEXT
+from foundation_lab.analytics import analyses, toolkit
+from foundation_lab.analytics.toolkit import SHARE, TEXT, Query, Row, survey_of
 from tests.manual.blocks import blocks_of
 from tests.reporting.pages import sheets
 
@@ -21,6 +22,17 @@ def jitter():
     names = {"__name__": __name__}
     exec(code, names)
     return names["jitter"]
+
+
+def test_every_name_of_the_toolkit_loads():
+    assert [name for name in toolkit.__all__ if not hasattr(toolkit, name)] == []
+
+
+def test_analyses_import_from_the_toolkit_and_not_from_its_modules():
+    files = Path(analyses.__file__).parent.rglob("*.py")
+    inner = re.compile(r"from foundation_lab\.analytics\.toolkit\.")
+    found = [file.name for file in files if inner.search(file.read_text(encoding="utf-8"))]
+    assert not found, "export the name from analytics/toolkit/__init__.pyi, and import it there"
 
 
 def bars(result):

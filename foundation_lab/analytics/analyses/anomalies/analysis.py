@@ -36,23 +36,30 @@ from foundation_lab.analytics.analyses.anomalies.unusual_periods import Calls
 from foundation_lab.analytics.stats.decision import Outcome, is_large_change_of_share
 from foundation_lab.analytics.stats.excursions import FEWEST_AFFECTED, LASTING
 from foundation_lab.analytics.streams.significance import is_far_less_work, mean_effect
-from foundation_lab.analytics.toolkit.result import Analysis, Curve
-from foundation_lab.analytics.toolkit.survey import ROW_UNIT, Row, Survey, Variant
+from foundation_lab.analytics.toolkit import (
+    COUNT,
+    ROW_UNIT,
+    SECONDS,
+    TEXT,
+    TIME,
+    Analysis,
+    Curve,
+    Row,
+    Survey,
+    Variant,
+)
 from foundation_lab.documents.cells import Worded
 from foundation_lab.measures.metrics import KEY_TAILS, UNITS
 from foundation_lab.recording.events import Events
 from foundation_lab.recording.inputs.frame_logs import is_simulated
 from foundation_lab.recording.source_model import obstacle_to_other_seeds
 from foundation_lab.recording.work.kinds import DURATIONS
-from foundation_lab.units.values import COUNT, SECONDS, TEXT, TIME
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
     from foundation_lab.analytics.stats.floats import Numbers
-    from foundation_lab.analytics.toolkit.source import Source
-    from foundation_lab.analytics.toolkit.subjects import Label, Subject
-    from foundation_lab.analytics.toolkit.wording.unfinished import Leftover
+    from foundation_lab.analytics.toolkit import Label, Leftover, Source, Subject
 
 _COLUMNS: Final = {
     "metric": TEXT,

@@ -15,12 +15,10 @@ from foundation_lab.analytics.stats.decision import (
     is_large_change_of_share,
 )
 from foundation_lab.analytics.streams.significance import TAIL_LEAD, change_size
-from foundation_lab.measures.measure import Metrics
+from foundation_lab.analytics.toolkit import Metrics, OpenFigure, Replicate, Study
 from foundation_lab.measures.metrics import KEY_LATENCIES, KEY_TAILS
 from foundation_lab.measures.open_figures import bounds_of, measure_for_search
 from foundation_lab.measures.periods import windows_between
-from foundation_lab.measures.study import Replicate, Study
-from foundation_lab.units.values import OpenFigure
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

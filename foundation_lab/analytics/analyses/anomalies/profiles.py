@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 import numpy as np
 
 from foundation_lab.analytics.analyses.anomalies.findings import Interval
+from foundation_lab.analytics.toolkit import Replicate
 from foundation_lab.measures.items import ROUNDING, Items, State
-from foundation_lab.measures.study import Replicate
 
 if TYPE_CHECKING:
     from foundation_lab.analytics.stats.floats import Numbers

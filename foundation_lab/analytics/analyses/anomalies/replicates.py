@@ -48,7 +48,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
     from foundation_lab.analytics.stats.floats import Numbers
-    from foundation_lab.measures.study import Replicate
+    from foundation_lab.analytics.toolkit import Replicate
 
 _LEVEL: Final = 0.05
 

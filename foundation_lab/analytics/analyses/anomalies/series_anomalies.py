@@ -40,9 +40,8 @@ from foundation_lab.analytics.stats.excursions import (
 )
 from foundation_lab.analytics.stats.floats import rescaled
 from foundation_lab.analytics.stats.short_arrays import spans_of
-from foundation_lab.measures.measure import Metrics, measure_stream
-from foundation_lab.measures.study import Replicate
-from foundation_lab.units.values import SECONDS
+from foundation_lab.analytics.toolkit import SECONDS, Metrics, Replicate
+from foundation_lab.measures.measure import measure_stream
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -6,16 +6,20 @@ from collections.abc import Sequence
 from functools import partial
 from typing import Any
 
-from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.analytics.analyses.breakdown import stages
 from foundation_lab.analytics.inputs.runs import Runs, Sweep
-from foundation_lab.analytics.toolkit.dispatch import survey_of
-from foundation_lab.analytics.toolkit.query import Query, as_names
-from foundation_lab.analytics.toolkit.result import Analysis
+from foundation_lab.analytics.toolkit import (
+    Analysis,
+    DataPath,
+    Moment,
+    Query,
+    as_names,
+    explains_keywords,
+    opens_paths,
+    survey_of,
+)
 from foundation_lab.recording.aggregates.aggregates import Aggregates
 from foundation_lab.recording.events import Events
-from foundation_lab.recording.inputs.opening import DataPath, opens_paths
-from foundation_lab.units.clock import Moment
 
 
 @explains_keywords

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 
 import polars as pl
 
-from foundation_lab.prose import Note, code
+from foundation_lab.analytics.toolkit import Note, code
 from foundation_lab.recording.cache.remembered import once_per_recording
 from foundation_lab.recording.work.declared.span_table import span_table
 from foundation_lab.units.formatting import first_few

@@ -5,16 +5,15 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from foundation_lab.analytics.analyses.breakdown.scheduled import DELAYS
-from foundation_lab.analytics.toolkit.wording.phrases import with_variant
+from foundation_lab.analytics.toolkit import Note, code, of_stream, with_variant
 from foundation_lab.analytics.utilisation.blocking import NEGLIGIBLE
-from foundation_lab.prose import Note, code, of_stream
 from foundation_lab.recording.work.kinds import PROCESSES
 from foundation_lab.units.formatting import first_few, share_text
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterator, Mapping, Sequence
 
-    from foundation_lab.analytics.toolkit.survey import Row
+    from foundation_lab.analytics.toolkit import Row
 
 
 def headline(rows: Sequence[Row]) -> str:

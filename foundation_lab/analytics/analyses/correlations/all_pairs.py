@@ -17,7 +17,7 @@ from foundation_lab.analytics.analyses.correlations.correlation_significance imp
 from foundation_lab.analytics.analyses.correlations.evidence import Evidence, Series
 from foundation_lab.analytics.analyses.correlations.pairs import PAIRS, table_of_pairs
 from foundation_lab.analytics.series.grid import METRIC
-from foundation_lab.units.values import NUMBER
+from foundation_lab.analytics.toolkit import NUMBER
 
 _MOST_LAGS: Final = 60
 """The lags that are tried in each direction by default. Each one makes the test stricter."""

@@ -42,7 +42,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Collection
 
     from foundation_lab.analytics.analyses.correlations.evidence import Evidence
-    from foundation_lab.analytics.toolkit.subjects import Label
+    from foundation_lab.analytics.toolkit import Label
 
 _FELT_BY_CALLERS: Final = (
     "self_time",

@@ -27,9 +27,9 @@ from foundation_lab.analytics.analyses.correlations.stream_pairs import is_susta
 from foundation_lab.analytics.series.grid import SERVICE
 from foundation_lab.analytics.stats.decision import is_large_correlation
 from foundation_lab.analytics.streams.streams import streams_of
+from foundation_lab.analytics.toolkit import SECONDS
 from foundation_lab.analytics.utilisation.blocking import NEGLIGIBLE
 from foundation_lab.recording.missing_data.unknown_outcomes import HAS_FAILED
-from foundation_lab.units.values import SECONDS
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterator, Mapping

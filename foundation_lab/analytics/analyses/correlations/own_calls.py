@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 
     from foundation_lab.analytics.series.service_series import CallFilter
     from foundation_lab.analytics.stats.floats import Numbers
-    from foundation_lab.analytics.toolkit.subjects import Subject
+    from foundation_lab.analytics.toolkit import Subject
     from foundation_lab.recording.events import Events
 
 _ID: Final = "correlation_id"

@@ -10,18 +10,22 @@ import numpy as np
 
 from foundation_lab.analytics.analyses.histogram import wording
 from foundation_lab.analytics.stats.bins import bin_numbers, edges_between
-from foundation_lab.analytics.toolkit.survey import MOST_ROWS, ROW_UNIT, Excerpt, Row
-from foundation_lab.measures.measure import measure
+from foundation_lab.analytics.toolkit import (
+    COUNT,
+    MOST_ROWS,
+    ROW_UNIT,
+    SECONDS,
+    Excerpt,
+    Row,
+    measure,
+)
 from foundation_lab.units.formatting import count_text
-from foundation_lab.units.values import COUNT, SECONDS
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from foundation_lab.analytics.toolkit.result import Analysis
-    from foundation_lab.analytics.toolkit.survey import Survey
+    from foundation_lab.analytics.toolkit import Analysis, Replicate, Study, Survey
     from foundation_lab.measures.durations import Batch
-    from foundation_lab.measures.study import Replicate, Study
 
 MOST_BINS: Final = 500_000
 """The limit for all subjects together, which take a few seconds."""

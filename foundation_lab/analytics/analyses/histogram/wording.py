@@ -5,15 +5,13 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from foundation_lab.analytics.toolkit.wording.phrases import on_durations, with_variant
-from foundation_lab.prose import code
+from foundation_lab.analytics.toolkit import code, on_durations, with_variant
 from foundation_lab.units.formatting import first_few, share_text
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from foundation_lab.analytics.toolkit.subjects import Label
-    from foundation_lab.analytics.toolkit.survey import Row, Variant
+    from foundation_lab.analytics.toolkit import Label, Row, Variant
 
 
 def headline(bins: Sequence[Row]) -> str:

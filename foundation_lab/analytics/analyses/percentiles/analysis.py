@@ -13,19 +13,15 @@ from foundation_lab.analytics.analyses.percentiles.rows import (
     rows_of,
     tail_of,
 )
-from foundation_lab.analytics.toolkit.survey import Row
-from foundation_lab.measures.measure import measure
+from foundation_lab.analytics.toolkit import Row, Study, measure
 from foundation_lab.measures.metrics import percentile
 from foundation_lab.measures.open_figures import bounds_of, with_numbers
-from foundation_lab.measures.study import Study
 from foundation_lab.recording.work.kinds import OF_SIMPY_MODELS
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from foundation_lab.analytics.toolkit.result import Analysis
-    from foundation_lab.analytics.toolkit.survey import Survey
-    from foundation_lab.measures.study import Replicate
+    from foundation_lab.analytics.toolkit import Analysis, Replicate, Survey
 
 
 def conclude(study: Study, survey: Survey[Replicate]) -> Analysis:

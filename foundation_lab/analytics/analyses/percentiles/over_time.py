@@ -14,21 +14,14 @@ import numpy as np
 
 from foundation_lab.analytics.analyses.percentiles import wording
 from foundation_lab.analytics.analyses.percentiles.rows import columns_of, rows_of, tail_of
-from foundation_lab.analytics.toolkit.result import Curve
-from foundation_lab.analytics.toolkit.survey import MOST_ROWS, ROW_UNIT, Excerpt, Row
+from foundation_lab.analytics.toolkit import MOST_ROWS, ROW_UNIT, TIME, Curve, Excerpt, Row, Study
 from foundation_lab.measures.open_figures import without_open
-from foundation_lab.measures.study import Study
-from foundation_lab.units.values import TIME
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence
 
     from foundation_lab.analytics.stats.floats import Numbers
-    from foundation_lab.analytics.toolkit.result import Analysis
-    from foundation_lab.analytics.toolkit.subjects import Label
-    from foundation_lab.analytics.toolkit.survey import Survey
-    from foundation_lab.analytics.toolkit.windows import Windows
-    from foundation_lab.measures.study import Replicate
+    from foundation_lab.analytics.toolkit import Analysis, Label, Replicate, Survey, Windows
 
 
 def conclude(study: Study, survey: Survey[Replicate], windows: Windows) -> Analysis:

@@ -6,23 +6,29 @@ from typing import TYPE_CHECKING, Any, Final
 
 import numpy as np
 
-from foundation_lab.analytics.toolkit.survey import ROW_UNIT, Row
-from foundation_lab.measures.measure import measure
+from foundation_lab.analytics.toolkit import (
+    COUNT,
+    PER_SECOND,
+    ROW_UNIT,
+    SECONDS,
+    SHARE,
+    OpenFigure,
+    Row,
+    measure,
+)
 from foundation_lab.measures.metrics import ADDED, UNITS, percentile
 from foundation_lab.measures.open_figures import with_numbers
 from foundation_lab.recording.aggregates.sketch import Sample
 from foundation_lab.recording.aggregates.tail_interval import reported_percentile
 from foundation_lab.recording.work.kinds import LATENCY, REQUESTS
-from foundation_lab.units.values import COUNT, PER_SECOND, SECONDS, SHARE, OpenFigure
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from foundation_lab.analytics.toolkit.survey import Survey
+    from foundation_lab.analytics.toolkit import Study, Survey
     from foundation_lab.measures.durations import Batch
     from foundation_lab.measures.metrics import Metric
     from foundation_lab.measures.periods import Period
-    from foundation_lab.measures.study import Study
 
 _CONFIDENCE: Final = 0.95
 

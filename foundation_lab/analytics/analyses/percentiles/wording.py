@@ -5,24 +5,22 @@ from __future__ import annotations
 import math
 from typing import TYPE_CHECKING
 
-from foundation_lab.analytics.toolkit.wording.phrases import (
+from foundation_lab.analytics.toolkit import (
+    SHARE,
+    OpenFigure,
+    code,
     column_label,
     on_durations,
     with_variant,
 )
 from foundation_lab.measures.open_figures import bounds_of
-from foundation_lab.prose import code
 from foundation_lab.recording.work.kinds import LATENCY, OBSERVED
 from foundation_lab.units.formatting import count_text, window_text
-from foundation_lab.units.values import SHARE, OpenFigure
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
-    from foundation_lab.analytics.toolkit.subjects import Label
-    from foundation_lab.analytics.toolkit.survey import Row
-    from foundation_lab.analytics.toolkit.windows import Windows
-    from foundation_lab.units.values import Formatter
+    from foundation_lab.analytics.toolkit import Formatter, Label, Row, Windows
 
 
 def headline(rows: Sequence[Row], tail: str, typical: str) -> str:

@@ -16,21 +16,25 @@ from foundation_lab.analytics.analyses.trends.history import (
 )
 from foundation_lab.analytics.stats.decision import Outcome
 from foundation_lab.analytics.streams.unfinished import Unfinished
-from foundation_lab.analytics.toolkit.query import STREAM
-from foundation_lab.analytics.toolkit.result import Curve
-from foundation_lab.analytics.toolkit.survey import ROW_UNIT, Row
-from foundation_lab.analytics.toolkit.wording.phrases import on_durations
-from foundation_lab.analytics.toolkit.wording.unfinished import growing_backlog, where_it_grows
-from foundation_lab.units.values import SECONDS, SLOPE, TEXT, TIME
+from foundation_lab.analytics.toolkit import (
+    ROW_UNIT,
+    SECONDS,
+    SLOPE,
+    STREAM,
+    TEXT,
+    TIME,
+    Curve,
+    Row,
+    growing_backlog,
+    on_durations,
+    where_it_grows,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from foundation_lab.analytics.analyses.trends.change import Change
-    from foundation_lab.analytics.toolkit.result import Analysis
-    from foundation_lab.analytics.toolkit.source import Source
-    from foundation_lab.analytics.toolkit.subjects import Label
-    from foundation_lab.analytics.toolkit.survey import Survey
+    from foundation_lab.analytics.toolkit import Analysis, Label, Source, Survey
 
 _CONFIDENCE: Final = 0.95
 
