@@ -33,7 +33,6 @@ REMEDIES = {
     "UnstartedCall": "Start it with `yield from` or `sim.process`.",
     "NotAllRead": "Repair the file, or accept [bounds](verdicts.md#missing-data).",
     "DoesNotFit": "Declare the unit or column.",
-    "RefusedByPrometheus": "Rewrite the rule.",
     "DoubtfulUserWarning": "Follow the message.",
     "DoubtfulRuntimeWarning": "Follow the message.",
     "TableNotWritten": "Free some space.",

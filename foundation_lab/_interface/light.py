@@ -11,7 +11,7 @@ _PROJECT = "foundation-lab"
 _BEYOND_LIGHT = frozenset({
     "IPython", "cloudpickle", "google", "httpx", "ipywidgets", "jinja2", "loky", "markdown_it",
     "numpy", "opentelemetry", "pandas", "plotly", "polars", "pyarrow", "pydantic", "pydantic_core",
-    "rich", "ruamel", "scipy", "typer",
+    "re2", "rich", "ruamel", "scipy", "typer",
 })  # fmt: skip
 """The top-level modules that the whole installation has, and the light one lacks."""
 

@@ -237,7 +237,7 @@ def _rules_in(path: Path) -> list[Any]:
 
 
 def _varied(sets: Mapping[str, list[Any]], options: list[str]) -> dict[str, list[Any]]:
-    from foundation_lab.alerting.on_series.rules import alert_rules, already_checked
+    from foundation_lab.alerting.on_series.rules import alert_rules
     from foundation_lab.alerting.variation import has_threshold, vary
 
     settings: dict[str, list[str]] = {}
@@ -249,8 +249,7 @@ def _varied(sets: Mapping[str, list[Any]], options: list[str]) -> dict[str, list
     found: dict[str, list[Any]] = {}
     for name, rules in sets.items():
         try:
-            with already_checked():
-                tried = vary(rules, settings)
+            tried = vary(rules, settings)
         except ValueError as error:
             refuse(f"--vary: {error}")
         found |= {f"{name} {each}" if len(sets) > 1 else each: own for each, own in tried.items()}

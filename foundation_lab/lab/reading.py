@@ -45,12 +45,13 @@ def read_alertmanager(
     asks for those.
 
     The configuration may be wrapped in a Kubernetes ``Secret`` or ``ConfigMap``, or be the
-    ``config`` key in Helm chart values. ``AlertmanagerConfig`` resources are not supported.
+    ``config`` key in Helm chart values. ``AlertmanagerConfig`` resources are not supported. To find
+    out whether Alertmanager accepts the file, run ``amtool check-config``.
 
     Args:
         path: Path of the file.
-        note: Callback that receives a message for anything that Alertmanager would reject or that
-            behaves differently here. Defaults to issuing a warning.
+        note: Callback that receives a message for each setting that does not mean what it seems
+            to say. Defaults to issuing a warning.
 
     Raises:
         InvalidFile: If the file is invalid. The message lists each problem with its line number.

@@ -7,9 +7,7 @@ under a new name. Both are plain data; `foundation_lab.alerting.on_series.evalua
 from __future__ import annotations
 
 import json
-import warnings
-from collections.abc import Iterable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from math import ceil
 from typing import Any, ClassVar, Final
@@ -17,8 +15,7 @@ from typing import Any, ClassVar, Final
 from foundation_lab.alerting.arguments import check_name, is_whole, set_fields
 from foundation_lab.alerting.on_events.rules import names_of
 from foundation_lab.alerting.templates import Template
-from foundation_lab.errors import DoubtfulResult
-from foundation_lab.telemetry.promql.expression import Call, Expression, Text, walk
+from foundation_lab.telemetry.promql.expression import Expression, Text
 from foundation_lab.telemetry.promql.notation import (
     METRIC_NAME,
     Duration,
@@ -26,15 +23,10 @@ from foundation_lab.telemetry.promql.notation import (
     is_label,
     seconds,
 )
-from foundation_lab.telemetry.promql.regex import Refusal, refusal
-from foundation_lab.telemetry.promql.selector import Selector, Subquery, Window
+from foundation_lab.telemetry.promql.selector import Subquery, Window
 
 EVERY: Final = 15.0
 """The default time between two samples in seconds."""
-
-
-class RefusedByPrometheus(DoubtfulResult, UserWarning):
-    """A rule can be evaluated here, but Prometheus would refuse it."""
 
 
 @dataclass(frozen=True)
@@ -300,30 +292,7 @@ def _expression(rule: AlertRule | RecordingRule, given: Expression | str) -> Exp
         raise ValueError(message)  # noqa: TRY004  (as for all other arguments)
     if expr is given:
         _parsed(rule, str(expr))
-    for found in refused_patterns(expr):
-        message = (
-            f"Rule {rule.name!r}: Prometheus does not accept {found.part} in a regular expression"
-        )
-        warnings.warn(f"{message}; {found.remedy}", RefusedByPrometheus, stacklevel=4)
     return expr
-
-
-def refused_patterns(expression: Expression) -> Iterator[Refusal]:
-    """Yield the reasons for which Prometheus would refuse the patterns in an expression."""
-    for part in walk(expression):
-        match part:
-            case Selector():
-                texts = [each.value for each in part.matchers if "~" in each.operator]
-                yield from filter(None, map(refusal, texts))
-            case Call("label_replace", (*_, Text(text))) if found := refusal(text):
-                yield found
-
-
-@contextmanager
-def already_checked() -> Iterator[None]:
-    """Build rules without `RefusedByPrometheus`, because the user gets that note in another way."""
-    with warnings.catch_warnings(action="ignore", category=RefusedByPrometheus):
-        yield
 
 
 def _parsed(rule: AlertRule | RecordingRule, text: str) -> Expression:

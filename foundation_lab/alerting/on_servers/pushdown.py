@@ -18,7 +18,6 @@ from foundation_lab.alerting.on_series.rules import (
     AlertRule,
     RecordingRule,
     RuleGroup,
-    already_checked,
 )
 from foundation_lab.alerting.promql.evaluation import Supplied, Supplier
 from foundation_lab.alerting.promql.signatures import type_of
@@ -63,11 +62,10 @@ class Cutter:
             expression = _at_tick(as_expression(rule.expr))
             return replace(rule, expr=self._cut(expression, step, written, ask))
 
-        with already_checked():
-            return [
-                replace(group, rules=[of_rule(rule, interval_of(group)) for rule in group.rules])
-                for group in groups
-            ]
+        return [
+            replace(group, rules=[of_rule(rule, interval_of(group)) for rule in group.rules])
+            for group in groups
+        ]
 
     def _cut(self, node: Expression, step: float, written: set[str], ask: Ask) -> Expression:
         parts = list(walk(node))

@@ -16,7 +16,7 @@ from urllib.parse import quote_plus
 
 from foundation_lab.alerting.templates.printing import Sample, printf, text_of, type_of
 from foundation_lab.telemetry.promql.notation import STRICT_DURATION, seconds
-from foundation_lab.telemetry.promql.regex import expanded, pattern, refusal
+from foundation_lab.telemetry.promql.regex import expanded, pattern
 
 
 def _digits(value: float) -> str:
@@ -161,12 +161,6 @@ def _title(text: str) -> str:
     return re.sub(first, lambda found: _each_letter(str.title, found[0]), text)
 
 
-def _pattern(text: str) -> re.Pattern[str]:
-    if found := refusal(text):
-        raise ValueError(f"Prometheus refuses {found.part} in a regular expression")
-    return pattern(text)
-
-
 def _replace_all(regex: str, replacement: str, text: str) -> str:
     """Replace all matches; as in Go, an empty match right after another one does not count."""
     end = -1
@@ -176,7 +170,7 @@ def _replace_all(regex: str, replacement: str, text: str) -> str:
         before, end = end, found.end()
         return "" if before == end else expanded(found, replacement)
 
-    return _pattern(regex).sub(replaced, text)
+    return pattern(regex).sub(replaced, text)
 
 
 def _print(*values: Any) -> str:
@@ -260,7 +254,7 @@ FUNCTIONS: Final[dict[str, Callable[..., Any]]] = {
     "index": _index,
     "label": lambda name, sample: sample.Labels.get(name, ""),
     "len": lambda value: len(value.encode() if isinstance(value, str) else value),
-    "match": lambda regex, text: _pattern(regex).search(text) is not None,
+    "match": lambda regex, text: pattern(regex).search(text) is not None,
     "not": operator.not_,
     "parseDuration": _of_texts(_parsed_duration),
     "pathPrefix": lambda: "",

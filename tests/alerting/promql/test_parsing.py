@@ -35,7 +35,7 @@ def test_text_is_read_and_written_again(text: str, written: str) -> None:
         ('a{b="c}', 'column 5: the quote " is not closed'),
         ("a{1='c'}", "expected a label name"),
         (r'a{b=~"\d"}', "column 6: unknown escape"),
-        ("a{b=~'[[:vowel:]]'}", "the character class [:vowel:] is not supported"),
+        ("a{b=~'[[:vowel:]]'}", "invalid character class range: [:vowel:]"),
         ("a{b='c' or b='d'}", "'or' between label matchers is not supported"),
         ("a{__name__='b'}", "specified twice"),
         ("{a=~'.*'}", "matches all series"),

@@ -4,9 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from typing import cast
 
-from foundation_lab.alerting.on_series.rules import already_checked, refused_patterns
 from foundation_lab.alerting.templates import Template
 from foundation_lab.errors import InvalidFile
 from foundation_lab.scenario.sections.alerts.kubernetes import unpacked
@@ -18,7 +16,6 @@ from foundation_lab.scenario.sections.alerts.series_rules import (
 )
 from foundation_lab.scenario.yaml.diagnostics import Problem
 from foundation_lab.scenario.yaml.document import Document, validated
-from foundation_lab.telemetry.promql.expression import Expression
 from foundation_lab.telemetry.promql.notation import quoted
 
 
@@ -118,13 +115,6 @@ def _refused_by_prometheus(entry: RuleEntry, source: Document) -> list[Problem]:
                 message = f"Rule {entry.name!r}: Prometheus does not accept spaces around a comment"
                 place = source.place((key, name))
                 problems.append(Problem.at(place, message, "write {{/* comment */}}"))
-    with already_checked():
-        expression = cast("Expression", entry.rule().expr)
-    for found in refused_patterns(expression):
-        message = (
-            f"Rule {entry.name!r}: Prometheus does not accept {found.part} in a regular expression"
-        )
-        problems.append(Problem.at(source.place(("expr",)), message, found.remedy))
     return problems
 
 

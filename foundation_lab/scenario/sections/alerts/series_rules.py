@@ -10,7 +10,6 @@ from foundation_lab.alerting.on_series.rules import (
     AlertRule,
     RecordingRule,
     RuleGroup,
-    already_checked,
 )
 from foundation_lab.scenario.sections.base.derived import Derived
 from foundation_lab.scenario.sections.base.section import Name, WholeOrZero
@@ -119,8 +118,7 @@ class RuleEntry(ForeignSection, of=AlertRule, without=("name",)):
     def problem(self) -> tuple[DataPath, str] | None:
         """Return where and why the rule cannot be evaluated; ``None`` if it can."""
         try:
-            with already_checked():
-                self.rule()
+            self.rule()
         except ValueError as error:
             text = str(error)
             place = ("expr",) if text.startswith(f"Rule {self.name!r}: expr=") else ()
@@ -153,8 +151,7 @@ class GroupEntry(ForeignSection, of=RuleGroup):
 
     def group(self) -> RuleGroup:
         """Return the group; errors as in `RuleEntry.rule`."""
-        with already_checked():
-            return self._with([entry.rule() for entry in self.rules_with_labels()])
+        return self._with([entry.rule() for entry in self.rules_with_labels()])
 
     def _with(self, rules: list[AlertRule | RecordingRule]) -> RuleGroup:
         interval = self.interval if self.interval and seconds(self.interval) else None

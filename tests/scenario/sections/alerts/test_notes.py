@@ -1,4 +1,4 @@
-"""Files get a note if Prometheus or Alertmanager would refuse them, and mean the same otherwise."""
+"""Files mean the same as in Prometheus and Alertmanager, or get a note."""
 
 import shutil
 import subprocess
@@ -29,23 +29,6 @@ def muted(interval, **more):
 
 HOOK = "webhook_configs: [{url: 'https://bot.example', %s}]"
 
-REFUSED = {
-    "route.continue": configuration(top="continue: true"),
-    "in the root route": muted("", top="active_time_intervals: [night]"),
-    "'...' together": configuration(top="group_by: ['...', team]"),
-    "duplicate labels": configuration(route="group_by: [team, team]"),
-    "before 0.27": configuration(route="group_by: [k8s.pod]"),
-    "Write 1m30s": configuration(route="group_wait: 1.5m"),
-    "lookaround": configuration(route="""matchers: ['env=~"(?!test).*"']"""),
-    "backreference": configuration(more=r"inhibit_rules: [{source_match_re: {env: '(a)\1'}}]"),
-    "label name 'a-b'": configuration(route="match: {a-b: c}"),
-    "Write 09:00": muted("times: [{start_time: '9:00', end_time: '17:00'}]"),
-    "weekday names": muted("weekdays: ['1:5']"),
-    "positive day": muted("days_of_month: ['28:-1']"),
-    "true or false": configuration(receiver=HOOK % "send_resolved: never"),
-    "Rename it to 'send_resolved'": configuration(receiver=HOOK % "send_resolve: false"),
-    "webhok_configs": configuration(receiver="webhok_configs: []"),
-}
 
 ACCEPTED = [
     (configuration(route="matchers: ['env=prod']\t# a tab"), "pager"),
@@ -71,12 +54,6 @@ def read(tmp_path, text):
 def notified(to, **labels):
     rules = [AlertRule("Down", "vector(1)", labels=labels)]
     return backtest_series([], rules, until=60, recipients=to).deliveries["notifier"].to_list()
-
-
-@pytest.mark.parametrize("note", REFUSED)
-def test_configuration_that_alertmanager_refuses_gets_a_note(tmp_path, note):
-    _, (found,) = read(tmp_path, REFUSED[note])
-    assert note in found
 
 
 @pytest.mark.parametrize(("text", "receiver"), ACCEPTED, ids=range(len(ACCEPTED)))
@@ -108,16 +85,14 @@ def test_numbered_months_mute_only_those_months(tmp_path, interval, muted_months
 
 @pytest.mark.skipif(shutil.which("amtool") is None, reason="install prometheus-alertmanager")
 @pytest.mark.server
-def test_amtool_refuses_and_accepts_the_same(tmp_path):
-    texts = [text for note, text in REFUSED.items() if note != "before 0.27"]
-    refused = len(texts)
-    texts += [text for text, _ in ACCEPTED]
+def test_amtool_accepts_the_same(tmp_path):
+    texts = [text for text, _ in ACCEPTED]
     for number, text in enumerate(texts):
         (tmp_path / str(number)).write_text(text, encoding="utf-8")
     command = ["amtool", "check-config", *map(str, range(len(texts)))]
     run = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)
     accepted = ["SUCCESS" in part for part in run.stdout.split("Checking")[1:]]
-    assert accepted == [False] * refused + [True] * len(ACCEPTED)
+    assert accepted == [True] * len(ACCEPTED)
 
 
 def test_last_brace_of_an_unquoted_matcher_is_removed_as_in_alertmanager(tmp_path):
@@ -160,8 +135,6 @@ def test_webhook_has_the_key_order_and_reasons_of_alertmanager(tmp_path):
 
 
 RULES = {
-    "lookaround": "[{name: g, rules: [{alert: A, expr: 'up{job=~\"(?!a).*\"}'}]}]",
-    "possessive": "[{name: g, rules: [{record: a, expr: 'up{job!~\"c++\"}'}]}]",
     "Write 1m30s": "[{name: g, rules: [{alert: A, expr: up, for: 1.5m}]}]",
     "Write 5m": "[{name: g, interval: 5min}]",
     "two groups": "[{name: g}, {name: g}]",
@@ -190,11 +163,11 @@ def test_groups_within_a_scenario_or_a_list_of_rules_get_the_same_note(tmp_path,
 
 
 def test_rule_file_of_a_scenario_gets_its_note_once(tmp_path):
-    (tmp_path / "rules.yaml").write_text(f"groups: {RULES['lookaround']}")
+    (tmp_path / "rules.yaml").write_text(f"groups: {RULES['two groups']}")
     notes = []
     overrides = [f"alerts=['{tmp_path / 'rules.yaml'}']"]
     load_scenario("first_run", overrides=overrides, note=notes.append)
-    assert ["lookaround" in each for each in notes] == [True]
+    assert ["two groups" in each for each in notes] == [True]
 
 
 @needs_promtool
@@ -204,10 +177,3 @@ def test_promtool_refuses_these_rule_files(tmp_path):
     command = ["promtool", "check", "rules", *map(str, range(len(RULES)))]
     run = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)
     assert run.stderr.count("FAILED") == len(RULES)
-
-
-@pytest.mark.parametrize("expr", ['up{a=~"(?!b).*"}', 'label_replace(up, "a", "", "b", "(?!c)")'])
-def test_rule_in_python_warns_of_a_pattern_that_prometheus_refuses(expr):
-    with pytest.warns(UserWarning, match="Prometheus does not accept the lookaround") as warned:
-        AlertRule("A", expr)
-    assert warned[0].filename == __file__
