@@ -440,8 +440,17 @@ class FunctionSource:
 
     def build(self) -> Any:
         """Call the function, and return its result as it is."""
-        with self.faults.applied():
+        with self.faults.applied(), self._noting_files():
             return parameters.call(self.function, self.seed, self.passing, copied(self._given()))
+
+    def _noting_files(self) -> AbstractContextManager[None]:
+        """Watch the files of a run that the user gets, and so may replay."""
+        call = current_call()
+        if self.definition is None or call is None or call.purpose in {"experiment", "repeat"}:
+            return nullcontext()
+        if not self.subject.reach().impure:  # it needs no audit hook, which could never be removed
+            return nullcontext()
+        return self.definition.noting_files()
 
     @property
     def effective_seed(self) -> int:
