@@ -15,7 +15,7 @@ from foundation_lab.documents.result import Result
 from foundation_lab.documents.table import Table
 from foundation_lab.recording.inputs.opening import opened
 from foundation_lab.telemetry.events.fault import Cleared, Injected
-from foundation_lab.units.clock import Clock
+from foundation_lab.units.clock import WallClock
 from foundation_lab.units.instants import passed, reached
 from foundation_lab.units.quantities import seconds
 from foundation_lab.units.values import NUMBER, SECONDS, SHARE
@@ -151,8 +151,8 @@ def assess(
             rules, a mapping from their names.
         incidents: Start, end and optionally the name of each incident, for instance from
             `known_faults`. Times are seconds or, if the recording has a date, dates or times of day
-            as in `Clock.seconds`. Or a frame with the columns `start`, `end` and optionally `name`
-            or `symptom`, such as the `incidents` of `lab.investigate`.
+            as in `WallClock.seconds`. Or a frame with the columns `start`, `end` and optionally
+            `name` or `symptom`, such as the `incidents` of `lab.investigate`.
         grace: How long the effects of an incident may last, in seconds.
 
     Raises:
@@ -169,7 +169,7 @@ def assess(
     """
     grace = seconds(grace, "grace")
     sets = {"rules": histories} if isinstance(histories, AlertHistory) else dict(histories)
-    clock = next((history.clock for history in sets.values()), Clock())
+    clock = next((history.clock for history in sets.values()), WallClock())
     known = sorted(
         Incident(clock.seconds(each[0], "incident"), clock.seconds(each[1], "incident"), *each[2:])
         for each in _rows_of(incidents)

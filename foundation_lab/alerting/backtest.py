@@ -39,7 +39,7 @@ from foundation_lab.telemetry.pattern import StoredName
 from foundation_lab.telemetry.promql.expression import as_expression, walk
 from foundation_lab.telemetry.promql.selector import LOOKBACK, Selector, reach
 from foundation_lab.telemetry.spelling import is_misspelt
-from foundation_lab.units.clock import Clock
+from foundation_lab.units.clock import WallClock
 from foundation_lab.units.instants import passed
 from foundation_lab.units.quantities import seconds
 
@@ -267,7 +267,7 @@ def backtest_series(
     evaluator, changes = _evaluated(new_evaluator, until)
     steps = [step for change in changes for step in pager.change(change)]
     steps += pager.advance(until)
-    notes = evaluator.notes(Clock.of(to.start, until))
+    notes = evaluator.notes(WallClock.of(to.start, until))
     return AlertHistory(steps, alerts, (start, until), notes, to=to, prometheus=prometheus)
 
 
@@ -478,7 +478,7 @@ def query(
     import polars as pl  # noqa: PLC0415
 
     from foundation_lab.alerting.promql.evaluation import Evaluation  # noqa: PLC0415
-    from foundation_lab.alerting.promql.store import Store  # noqa: PLC0415
+    from foundation_lab.alerting.promql.store import SampleStore  # noqa: PLC0415
 
     start, every = seconds(start, "start"), seconds(every, "every")
     source, until = series_and_end(source, until)
@@ -487,7 +487,7 @@ def query(
     names = sorted({part.name for part in walk(parsed) if isinstance(part, Selector)} - {""})
     _warn_of_mistakes(parsed, names, source)
     step = default_interval(EVERY, prometheus)
-    store = Store(
+    store = SampleStore(
         source_of(source),
         names,
         reach(parsed),

@@ -19,7 +19,7 @@ from foundation_lab.charts.palette import (
     FAULT_COLOUR,
     SOFT,
 )
-from foundation_lab.charts.shapes.dots import Column, Dots, dots
+from foundation_lab.charts.shapes.dots import DotColumn, Dots, dots
 from foundation_lab.charts.shapes.lanes import lanes
 from foundation_lab.prose import sentences, statements_of
 from foundation_lab.recording.counts_over_time import ALERT_NAME
@@ -113,7 +113,7 @@ def alert_settings(found: Assessment) -> Chart:
         good = Dots("finds every incident", whole["index"].to_list(), whole[name])
         bad = Dots("misses incidents", partial["index"].to_list(), partial[name], symbol="x")
         bad = replace(bad, colour=ALERT_COLOUR, labels=texts if unit == SECONDS else ())
-        columns.append(Column(name.replace("_", " "), unit, [good, bad], is_magnitude=True))
+        columns.append(DotColumn(name.replace("_", " "), unit, [good, bad], is_magnitude=True))
     names = rows["rules"]
     if rows["rule"].n_unique() > 1:
         names = rows["rule"] + ": " + names

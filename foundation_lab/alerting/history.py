@@ -13,7 +13,7 @@ from foundation_lab.alerting.on_events.alert import Transition
 from foundation_lab.documents.card import Card
 from foundation_lab.documents.result import Result
 from foundation_lab.documents.table import MOST_ROWS, Table
-from foundation_lab.units.clock import Clock
+from foundation_lab.units.clock import WallClock
 from foundation_lab.units.formatting import count_text
 from foundation_lab.units.values import SECONDS, TIME, Formatter
 
@@ -81,7 +81,7 @@ class AlertHistory(Result):
         self.prometheus = prometheus
         self.notifiers = to.notifiers
         self.notifies = bool(to.routes or to.notifiers) or any(rule.notifiers for rule in rules)
-        self.clock = Clock.of(to.start, self.until)
+        self.clock = WallClock.of(to.start, self.until)
 
     @property
     def cautions(self) -> tuple[str, ...]:

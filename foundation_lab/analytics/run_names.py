@@ -12,7 +12,7 @@ from foundation_lab.analytics.utilisation.reading import usage_rows
 from foundation_lab.charts.drawing.incidents import with_downtime
 from foundation_lab.charts.drawing.labels import short_labels
 from foundation_lab.charts.drawing.scales import round_step
-from foundation_lab.charts.names import Names
+from foundation_lab.charts.names import NameStyles
 from foundation_lab.charts.palette import COLOURED_NAMES, colours_of
 from foundation_lab.documents.blocks import Context
 from foundation_lab.measures.items import ROUNDING
@@ -98,7 +98,7 @@ def _period(run: Events) -> str:
     return run.clock.period(*run.horizon, date=True)
 
 
-def names_in(*runs: Events, with_resources: bool = True) -> Names:
+def names_in(*runs: Events, with_resources: bool = True) -> NameStyles:
     """Return the colours and labels of the names in some runs that are shown together.
 
     The colours go to clients, other streams, the targets of faults, and then resources with a
@@ -116,11 +116,11 @@ def names_in(*runs: Events, with_resources: bool = True) -> Names:
 
 
 @once_per_run
-def _names_in_one(run: Events, with_resources: bool) -> Names:  # noqa: FBT001  (part of the key)
+def _names_in_one(run: Events, with_resources: bool) -> NameStyles:  # noqa: FBT001  (part of the key)
     return _names_in([run], with_resources=with_resources)
 
 
-def _names_in(runs: Sequence[Events], *, with_resources: bool) -> Names:
+def _names_in(runs: Sequence[Events], *, with_resources: bool) -> NameStyles:
     streams = [stream for run in runs for stream in explored_streams(run)]
     own = [stream for stream in streams if stream.kind != JOURNEYS]
     own.sort(key=lambda stream: stream.kind != REQUESTS)
@@ -144,7 +144,7 @@ def names_among(
     journeys: Mapping[str, str],
     targets: Sequence[str],
     queues: Mapping[str, float],
-) -> Names:
+) -> NameStyles:
     """Return `names_in`, given the streams, the faults' targets and each resource's mean queue."""
     coloured = list(streams)
     if len(streams) > COLOURED_NAMES:
@@ -156,7 +156,7 @@ def names_among(
         coloured += [name for name, queue in queues.items() if queue]
     # A label of a stream must not depend on whether the resources were measured.
     labels = short_labels([*queues, *targets]) | short_labels(streams)
-    return Names(colours_of(coloured), labels, journeys, frozenset([*streams, *journeys]))
+    return NameStyles(colours_of(coloured), labels, journeys, frozenset([*streams, *journeys]))
 
 
 def _severity(stream: Stream) -> Severity:

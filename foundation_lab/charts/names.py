@@ -12,7 +12,7 @@ if TYPE_CHECKING:
 
 
 @dataclass(frozen=True)
-class Names:
+class NameStyles:
     """The colour and the short label of each name; see `analytics.run_names`.
 
     Attributes:

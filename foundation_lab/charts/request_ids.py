@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Final
 
 import polars as pl
 
-from foundation_lab.charts.drawing.marks import Request
+from foundation_lab.charts.drawing.marks import PointRequest
 from foundation_lab.recording.work.kinds import (
     AGENT_MESSAGES,
     MESSAGES,
@@ -39,7 +39,7 @@ def timings_with_ids(work: Work, *further: str) -> pl.DataFrame:
     return rows.with_columns(pl.lit(name).alias(KIND), correlation_id=ids).drop(own)
 
 
-def requests_of(rows: pl.DataFrame, run: Code | None) -> list[Request | None]:
+def requests_of(rows: pl.DataFrame, run: Code | None) -> list[PointRequest | None]:
     """Return the request of each row, if any has an id. Without a `run`, its code is arguments.
 
     >>> rows = pl.DataFrame({"correlation_id": ["web-7", None], KIND: "messages"})
@@ -56,9 +56,11 @@ def requests_of(rows: pl.DataFrame, run: Code | None) -> list[Request | None]:
     return [None if each is None else request_of(each, run, is_journey=is_journey) for each in ids]
 
 
-def request_of(correlation_id: object, run: Code | None, *, is_journey: bool = False) -> Request:
+def request_of(
+    correlation_id: object, run: Code | None, *, is_journey: bool = False
+) -> PointRequest:
     """Return a request with the code that draws it."""
     code = f"request={correlation_id!r}" + ", journey=True" * is_journey
     if run is not None:
         code = f"{run.imports}{run.expression}.plot({code})"
-    return Request(str(correlation_id), code, is_journey)
+    return PointRequest(str(correlation_id), code, is_journey)

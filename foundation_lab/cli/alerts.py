@@ -32,7 +32,7 @@ if TYPE_CHECKING:
 
     from foundation_lab.alerting import AlertHistory, Assessment, Incident, Recipients, Route
     from foundation_lab.recording.recording import Recording
-    from foundation_lab.units.clock import Clock
+    from foundation_lab.units.clock import WallClock
 
     _Sets = Mapping[str, list[Any]]
 
@@ -166,7 +166,7 @@ class _Source(NamedTuple):
     """
 
     path: Path
-    clock: Clock
+    clock: WallClock
     recording: Recording | None
     evaluate: Callable[[_Sets, Recipients | None, int | None], dict[str, AlertHistory]]
 
@@ -176,9 +176,9 @@ def _source(given: Path, start: str | None, end: str | None, last: str | None) -
     if str(given).lower().startswith(("http:", "https:")):
         from foundation_lab.alerting.on_servers.backtest import backtest_on_server, clock_of
         from foundation_lab.formats.servers.connection import address_of
-        from foundation_lab.formats.servers.period import Period
+        from foundation_lab.formats.servers.period import QueryPeriod
 
-        url, period = address_of(given), Period.of(last, start, end)
+        url, period = address_of(given), QueryPeriod.of(last, start, end)
         return _Source(given, clock_of(period), None, partial(backtest_on_server, url, period))
     if last is not None or end is not None:
         refuse("--last and --end require a server URL, such as http://localhost:9090.")
@@ -259,19 +259,19 @@ def _varied(sets: Mapping[str, list[Any]], options: list[str]) -> dict[str, list
     return found
 
 
-def _clock(recording: Recording, start: str | None) -> Clock:
+def _clock(recording: Recording, start: str | None) -> WallClock:
     """Return the clock of a recording, or one that begins at the date of ``--start``."""
-    from foundation_lab.units.clock import Clock, latest
+    from foundation_lab.units.clock import WallClock, latest
 
     first = recording.clock.start if start is None else latest(start)
     if not isinstance(first, datetime):
         if start is None:
             return recording.clock
         refuse(f"--start must be a timestamp such as 2026-01-31T12:00:00Z, got {start!r}.")
-    return Clock.of(first.replace(tzinfo=first.tzinfo or UTC), recording.facts.until)
+    return WallClock.of(first.replace(tzinfo=first.tzinfo or UTC), recording.facts.until)
 
 
-def _recipients(file: Path, clock: Clock) -> Recipients:
+def _recipients(file: Path, clock: WallClock) -> Recipients:
     from foundation_lab.scenario.sections.alerts.alertmanager import recipients_in
 
     to = recipients_in(file, note)
@@ -299,7 +299,7 @@ def _draw(found: Assessment, file: Path) -> None:
     say(f"figure   {output.path}")
 
 
-def _incidents(recording: Recording | None, given: str, clock: Clock) -> list[Incident]:
+def _incidents(recording: Recording | None, given: str, clock: WallClock) -> list[Incident]:
     """Return the injected faults, the incidents that are found, or those in a table."""
     from foundation_lab.alerting import known_faults
     from foundation_lab.scenario.sections.alerts.incidents import incidents_in

@@ -13,7 +13,7 @@ from foundation_lab.errors import EventsNotKept, InvalidRecording
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from foundation_lab.output.ownership import Kind
+    from foundation_lab.output.ownership import OutputKind
     from foundation_lab.output.reservation import Output
     from foundation_lab.recording.recording import Recording
 
@@ -30,7 +30,7 @@ class Saved(NamedTuple):
     disk_error: str | None = None
 
 
-def save(write: Callable[[Output], Path], output: Output, kind: Kind) -> Saved:
+def save(write: Callable[[Output], Path], output: Output, kind: OutputKind) -> Saved:
     """Save a finished run; the first Ctrl-C takes effect only afterwards.
 
     `write` writes the result to a reserved file or folder, and returns its path.
@@ -45,7 +45,7 @@ def save(write: Callable[[Output], Path], output: Output, kind: Kind) -> Saved:
         return _save(write, output, kind)
 
 
-def _save(write: Callable[[Output], Path], output: Output, kind: Kind) -> Saved:
+def _save(write: Callable[[Output], Path], output: Output, kind: OutputKind) -> Saved:
     try:
         return Saved(write(output))
     except FileExistsError:
@@ -64,7 +64,7 @@ def _save(write: Callable[[Output], Path], output: Output, kind: Kind) -> Saved:
         return Saved(path, f"{problem}. The run was saved to {path}")
 
 
-def _save_elsewhere(write: Callable[[Output], Path], path: Path, kind: Kind) -> Path:
+def _save_elsewhere(write: Callable[[Output], Path], path: Path, kind: OutputKind) -> Path:
     from foundation_lab.output.reservation import reserved
     from foundation_lab.output.scratch import unused
 

@@ -545,10 +545,10 @@ def _function_run_name(source: FunctionSource) -> str:
 
 
 def _summary(evidence: Evidence) -> list[Block]:
-    from foundation_lab.reporting.run_report.request import Medium, Request
+    from foundation_lab.reporting.run_report.request import Medium, ReportRequest
     from foundation_lab.reporting.run_report.sections import blocks_of
 
-    return blocks_of(Request(evidence, Medium.TERMINAL))
+    return blocks_of(ReportRequest(evidence, Medium.TERMINAL))
 
 
 def _print_json(

@@ -377,7 +377,7 @@ def gate(
 # -- Shared with compare ---------------------------------------------------------------------------
 
 
-class Problem(NamedTuple):
+class LateError(NamedTuple):
     """An error that is reported after the results, and its exit code."""
 
     message: str
@@ -405,7 +405,7 @@ def folder_for(scenario: Path, kind: str = "sweep") -> Path:
 
 
 @contextmanager
-def reported(*, prints_cautions: bool = False) -> Iterator[list[Problem]]:
+def reported(*, prints_cautions: bool = False) -> Iterator[list[LateError]]:
     """Print warnings as they occur, and refuse wrong arguments; the errors of runs are rows.
 
     Args:
@@ -421,11 +421,11 @@ def reported(*, prints_cautions: bool = False) -> Iterator[list[Problem]]:
     from foundation_lab.simulation.checks.plausibility import LostWait
 
     codes: dict[type[Warning], int] = {RunsFailed: FAILED, TableNotWritten: UNUSABLE}
-    problems: list[Problem] = []
+    problems: list[LateError] = []
 
     def report(message: object, category: type[Warning], *_: object, **__: object) -> None:
         if category in codes:
-            problems.append(Problem(str(message), codes[category]))
+            problems.append(LateError(str(message), codes[category]))
         else:
             say(f"warning: {message}")
 
@@ -453,7 +453,7 @@ def write_comparison(results: Results, output: Output, tabulated: Sequence[str] 
     return str(output.path)
 
 
-def finish(results: Results, folder: Path | None, problems: list[Problem]) -> None:
+def finish(results: Results, folder: Path | None, problems: list[LateError]) -> None:
     """Say where the runs are; end the command if it was interrupted or something failed."""
     if results.interrupted:
         raise interrupted(folder)
@@ -465,11 +465,11 @@ def finish(results: Results, folder: Path | None, problems: list[Problem]) -> No
         errors = Counter(run.error for run in runs.finished if run.error)
         for error, count in errors.most_common(MOST_ERRORS):
             repeated = f" ({count} runs)" if count > 1 else ""
-            failures.append(Problem(f"{label}: {error}{repeated}", FAILED))
+            failures.append(LateError(f"{label}: {error}{repeated}", FAILED))
     _exit_for(failures + problems)
 
 
-def _exit_for(problems: list[Problem]) -> None:
+def _exit_for(problems: list[LateError]) -> None:
     for problem in problems:
         say(f"error: {problem.message}")
     if problems:

@@ -17,7 +17,7 @@ EVERY: Final = 5
 """The seconds between two evaluations of a rule over series, unless its group has an interval."""
 
 
-class Change(NamedTuple):
+class AlertChange(NamedTuple):
     """An alert began or ended to fire.
 
     Attributes:
@@ -47,24 +47,26 @@ class Alarms:
         self._firing: set[tuple[str, str]] = set()
         self._looked = 0.0
 
-    def changes(self, recording: Recording, now: float) -> list[Change]:
+    def changes(self, recording: Recording, now: float) -> list[AlertChange]:
         """Return the changes since the last call, up to a Unix time."""
         history = backtest(recording, self._rules, every=EVERY)
         self.notes = history.failures
         origin = -seconds_at(recording, 0)
         transitions = history.transitions.select("time", "rule", "key", "state").rows()
         known = [
-            Change(origin + time, rule, key, state)
+            AlertChange(origin + time, rule, key, state)
             for time, rule, key, state in transitions
             if state in ("firing", "resolved") and origin + time <= now
         ]
         latest = {(each.rule, each.key): each for each in known}
         new = [each for each in known if each.time > self._looked]
-        withdrawn = [Change(now, *alert, "withdrawn") for alert in sorted(self._firing - {*latest})]
+        withdrawn = [
+            AlertChange(now, *alert, "withdrawn") for alert in sorted(self._firing - {*latest})
+        ]
         self._looked = now
         return [each for each in (*new, *latest.values(), *withdrawn) if self._apply(each)]
 
-    def _apply(self, change: Change) -> bool:
+    def _apply(self, change: AlertChange) -> bool:
         """Take the state of an alert; return whether it differs from the announced one."""
         alert = (change.rule, change.key)
         is_news = (alert in self._firing) != (change.state == "firing")

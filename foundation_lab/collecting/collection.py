@@ -18,7 +18,7 @@ import msgspec
 from foundation_lab import formats
 from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab._shell_hints.shell import split_command
-from foundation_lab.collecting.alarms import Change
+from foundation_lab.collecting.alarms import AlertChange
 from foundation_lab.collecting.command import Command
 from foundation_lab.collecting.environment import notes_on_environment
 from foundation_lab.collecting.growing import lasting_until
@@ -64,7 +64,7 @@ class Collected(NamedTuple):
     recording: Recording | None
     folder: Path | None
     exit_code: int | None
-    alerts: list[Change]
+    alerts: list[AlertChange]
 
     def _repr_html_(self) -> str:
         if self.recording is None:

@@ -7,7 +7,7 @@ from math import inf
 from typing import TYPE_CHECKING, Any, Final
 
 from foundation_lab._shell_hints.shell import in_notebook
-from foundation_lab.collecting.alarms import Alarms, Change
+from foundation_lab.collecting.alarms import Alarms, AlertChange
 from foundation_lab.collecting.growing import seconds_at
 from foundation_lab.errors import FoundationLabError
 from foundation_lab.reporting.views.live import RecentRequests
@@ -43,7 +43,7 @@ class Monitor:
     def __init__(
         self, receiver: Receiver, rules: Sequence[Any], note: Callable[[str], object]
     ) -> None:
-        self.alerts: list[Change] = []
+        self.alerts: list[AlertChange] = []
         self._receiver, self._note = receiver, note
         self._alarms = Alarms(rules) if rules else None
         self._said: set[str] = set()

@@ -10,7 +10,7 @@ from typing import Final, Self
 
 from foundation_lab.collecting.environment import variables_for
 from foundation_lab.collecting.growing import Growing
-from foundation_lab.collecting.server import HOST, Server
+from foundation_lab.collecting.server import HOST, CollectorServer
 from foundation_lab.collecting.spool import Spool
 from foundation_lab.output.reservation import expanded
 from foundation_lab.recording.recording import Recording
@@ -62,7 +62,7 @@ class Receiver:
             raise ValueError(f"port={port}; use a port up to {_HIGHEST_PORT}, or 0 for a free one")
         self.folder = expanded(folder)
         try:
-            self._server = Server(port)
+            self._server = CollectorServer(port)
         except OSError as error:
             remedy = "use another port, or 0 for a free one"
             raise OSError(f"{HOST}:{port}: {error.strerror}; {remedy}") from None

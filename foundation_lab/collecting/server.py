@@ -70,7 +70,7 @@ class _Refused(Exception):
         self.status = status
 
 
-class Server(socketserver.ThreadingTCPServer):
+class CollectorServer(socketserver.ThreadingTCPServer):
     """The server; `http.server`'s own would ask the name server for the name of this host.
 
     Attributes:
@@ -94,7 +94,7 @@ class Server(socketserver.ThreadingTCPServer):
 
 
 class _Handler(BaseHTTPRequestHandler):
-    server: Server
+    server: CollectorServer
     protocol_version = "HTTP/1.1"
     disable_nagle_algorithm = True
     timeout = 300  # seconds until a silent connection gives its thread back

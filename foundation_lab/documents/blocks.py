@@ -7,7 +7,7 @@ from dataclasses import KW_ONLY, dataclass, field, replace
 from enum import Enum, auto
 from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, TypeAlias
 
-from foundation_lab.charts.names import Names
+from foundation_lab.charts.names import NameStyles
 from foundation_lab.documents.table import Table
 from foundation_lab.prose import code, sentence, sentences, statement_of, statements_of
 from foundation_lab.telemetry.masking import shown_text
@@ -50,7 +50,7 @@ class Context:
 
     subject: str
     facts: Sequence[str] = ()
-    names: Names = field(default_factory=Names, repr=False)
+    names: NameStyles = field(default_factory=NameStyles, repr=False)
 
     @property
     def text(self) -> str:

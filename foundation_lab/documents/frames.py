@@ -66,7 +66,7 @@ class Caption(Protocol):
 
 
 @dataclass(frozen=True)
-class Origin:
+class ComputedResult:
     """A result as it was computed, against which the columns of a derived frame are checked.
 
     Attributes:
@@ -157,7 +157,7 @@ def _keeping_units(method: Callable[..., pl.DataFrame]) -> Any:
 class ResultFrame(pl.DataFrame):
     """A dataframe that differs from a plain one only in how it is displayed."""
 
-    _origin: Origin | None = None
+    _origin: ComputedResult | None = None
     _caption: Caption | None = None
 
     bottom_k = _keeping_units(pl.DataFrame.bottom_k)
@@ -195,7 +195,7 @@ class ResultFrame(pl.DataFrame):
 
 
 def result_frame(
-    rows: pl.DataFrame, origin: Origin, caption: Caption | None = None
+    rows: pl.DataFrame, origin: ComputedResult, caption: Caption | None = None
 ) -> pl.DataFrame:
     """Return a frame that shares the memory of `rows`, and displays units and a caption."""
     frame = ResultFrame(rows)
@@ -206,14 +206,14 @@ def result_frame(
 def with_units(
     rows: pl.DataFrame, units: Mapping[str, Units], key: str | None = None
 ) -> pl.DataFrame:
-    """Return a frame that is displayed with units; see `Origin`."""
-    return result_frame(rows, Origin(rows.clone(), units, key))
+    """Return a frame that is displayed with units; see `ComputedResult`."""
+    return result_frame(rows, ComputedResult(rows.clone(), units, key))
 
 
 def with_caption(frame: Any, caption: Caption) -> Any:
     """Return a polars or pandas frame, which may be lazy, with a caption and units."""
     if isinstance(frame, pl.DataFrame):
-        origin = Origin(frame.clone(), caption.units, write=caption.write)
+        origin = ComputedResult(frame.clone(), caption.units, write=caption.write)
         return result_frame(frame, origin, caption)
     if is_pandas(frame):
         _attach(frame, caption)
@@ -231,7 +231,7 @@ def caption_of(frame: object) -> Caption | None:
     return caption
 
 
-def origin_of(frame: object) -> Origin | None:
+def origin_of(frame: object) -> ComputedResult | None:
     """Return the result from which a polars frame was selected, if it was."""
     return frame._origin if isinstance(frame, ResultFrame) else None
 

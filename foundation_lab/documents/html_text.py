@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 from typing import Final
 
 from foundation_lab.charts import palette
-from foundation_lab.charts.names import Names
+from foundation_lab.charts.names import NameStyles
 from foundation_lab.prose import CODE
 from foundation_lab.units.formatting import printable
 
@@ -81,7 +81,7 @@ class Style:
     """Writes the small parts of a page or a cell, for the run whose `names` it currently has."""
 
     is_page: bool
-    names: Names = field(default_factory=Names)
+    names: NameStyles = field(default_factory=NameStyles)
 
     def look(self, name: str) -> str:
         """Return the attribute that gives an element the look of a class."""

@@ -23,7 +23,7 @@ from foundation_lab.distributions.distribution import Distribution
 from foundation_lab.faults.fault import drawn, number_is_wrong, seconds_are_wrong
 from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.telemetry.pattern import dotted
-from foundation_lab.units.clock import Clock, clock_time
+from foundation_lab.units.clock import WallClock, clock_time
 from foundation_lab.units.instants import reached
 from foundation_lab.units.quantities import (
     PositivePerSecond,
@@ -76,7 +76,7 @@ class When(msgspec.Struct, frozen=True, kw_only=True, metaclass=ExplainsKeywords
         """
         times, after = self._clock_times(), sim.now
         for name, value in times.items():
-            times[name] = after = Clock.of(sim.start).next(value, name, after)
+            times[name] = after = WallClock.of(sim.start).next(value, name, after)
         return replace(self, **times) if times else self
 
     def _clock_times(self) -> dict[str, Any]:

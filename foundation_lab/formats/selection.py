@@ -15,8 +15,8 @@ from foundation_lab.errors import InvalidFile
 from foundation_lab.recording.excerpt import LONGEST_TRACE
 from foundation_lab.units.clock import (
     LATEST,
-    Clock,
     Moment,
+    WallClock,
     clock_time,
     date_time,
     elapsed,
@@ -75,7 +75,7 @@ class AskedPeriod:
         """Return the start and the end, each as a date, a time of day or seconds."""
         return [self._read(self.start, "start"), self._read(self.end, "end")]
 
-    def dated(self, clock: Clock) -> AskedPeriod:
+    def dated(self, clock: WallClock) -> AskedPeriod:
         """Return the period with dates as limits, for telemetry that has this clock.
 
         Raises:
@@ -83,7 +83,7 @@ class AskedPeriod:
         """
         if clock.start is None:
             raise ValueError("the timestamps have no dates. Specify start and end in seconds.")
-        local = Clock.of(clock.start.astimezone(self.zone), clock.length)
+        local = WallClock.of(clock.start.astimezone(self.zone), clock.length)
 
         def as_date(moment: Moment | None, argument: str) -> datetime | None:
             if moment is None:

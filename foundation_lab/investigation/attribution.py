@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 import polars as pl
 
 from foundation_lab.analytics.stats.autocorrelation import QUEUEING, rank_autocorrelation
-from foundation_lab.investigation.load import IS_DURING, NOTICEABLE, Load
+from foundation_lab.investigation.load import IS_DURING, NOTICEABLE, VisitLoad
 from foundation_lab.investigation.period import FAILURE
 from foundation_lab.investigation.result import NO_SLOWER_ON_AVERAGE
 from foundation_lab.investigation.shapes import shape_changes
@@ -121,7 +121,7 @@ def rank_services(
     costs: dict[str, float] = defaultdict(float, dict.fromkeys(table["service"], 0.0))
     certain, queued = set(), set()
     inner = find_inner_services(calls)
-    load = Load(calls, inner)
+    load = VisitLoad(calls, inner)
     origins = {service: _origin(service, suspects, inner) for service in suspects}
     behind = {
         origin: _follow_queues(origin, suspects, inner, load) for origin in {*origins.values()}
@@ -461,7 +461,7 @@ def _origin(service: str, suspects: Mapping[str, _Suspect], inner: Mapping[str, 
 
 
 def _follow_queues(
-    service: str, suspects: Mapping[str, _Suspect], inner: Mapping[str, set[str]], load: Load
+    service: str, suspects: Mapping[str, _Suspect], inner: Mapping[str, set[str]], load: VisitLoad
 ) -> tuple[str, str]:
     """Return the service behind a chain of queues, and in words how it filled the last one."""
     reason, passed = "", {service}

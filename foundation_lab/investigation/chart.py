@@ -23,7 +23,7 @@ from foundation_lab.charts.palette import (
     translucent,
 )
 from foundation_lab.charts.shapes import bars
-from foundation_lab.charts.shapes.curves import Curve, Panel, Span
+from foundation_lab.charts.shapes.curves import Curve, Panel, Shading
 from foundation_lab.charts.shapes.lines import lines
 from foundation_lab.charts.shapes.scale import finite
 from foundation_lab.units.formatting import duration_text, share_text
@@ -79,7 +79,7 @@ def investigation(found: Investigation) -> Chart:
     ]
     spans = []
     if found.start is not None and found.end is not None:
-        spans.append(Span(found.start, found.end, colour=FAULT_COLOUR))
+        spans.append(Shading(found.start, found.end, colour=FAULT_COLOUR))
         highest = max(requests["error_ratio"].drop_nulls(), default=0.0)
         errors += _flags(found.events, _ABOVE_ERRORS * highest)
     notes = [*found.affected[:1]]
@@ -108,9 +108,11 @@ def _of_clues(found: Investigation) -> Chart:
         if len(own := clues.filter(source=source)):
             labels = [shortened(text, _LONGEST_CLUE) for text in own["text"]]
             places = (own["index"] - 1).to_list()
-            by_source.append(bars.Bars(source, own["strength"], colour, places, labels=labels))
+            by_source.append(bars.BarGroup(source, own["strength"], colour, places, labels=labels))
     quantity = "strength of the clue (2 is notable, 4 strong)"
-    panel = bars.Panel(quantity, NUMBER, by_source, floor=_ROOM_FOR_CLUES * max(clues["strength"]))
+    panel = bars.BarPanel(
+        quantity, NUMBER, by_source, floor=_ROOM_FOR_CLUES * max(clues["strength"])
+    )
     chart = bars.bars(_title(found), rows, [panel])
     return replace(chart, bars="overlay")  # in a stack, plotly squeezes labels into the bars
 
@@ -153,12 +155,12 @@ def _of_services(services: pl.DataFrame) -> Chart:
     ):
         times = services[f"time_per_request{suffix}"]
         labels = list(map(_service_text, times, services[f"errors{suffix}"].fill_null(0)))
-        sides.append(bars.Bars(name, times, colour, labels=labels))
+        sides.append(bars.BarGroup(name, times, colour, labels=labels))
     heading = "own time per request and own errors"
     if slowest := services["time_per_request"].arg_max():
         heading += f" ({names[slowest]} takes longest, but {names[0]} is the likelier cause)"
     room = _ROOM_FOR_LABELS * finite(*(side.lengths for side in sides)).max(initial=0)
-    return bars.bars("", names, [bars.Panel("", SECONDS, sides, heading, floor=room)])
+    return bars.bars("", names, [bars.BarPanel("", SECONDS, sides, heading, floor=room)])
 
 
 def _service_text(time: float | None, errors: float) -> str:

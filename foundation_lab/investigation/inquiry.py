@@ -23,15 +23,15 @@ from foundation_lab.investigation.replicas import ReplicaSets
 from foundation_lab.investigation.search import signals
 from foundation_lab.investigation.search.anomalies import find_anomalies
 from foundation_lab.investigation.search.episodes import BASELINE, Episode
-from foundation_lab.investigation.search.incidents import Change, find_changes, unit_of
-from foundation_lab.investigation.search.windows import Table
+from foundation_lab.investigation.search.incidents import EpisodeGroup, find_changes, unit_of
+from foundation_lab.investigation.search.windows import SignalTable
 from foundation_lab.investigation.shapes import list_steps
 from foundation_lab.investigation.sources.freezes import Freeze, find_freeze
 from foundation_lab.investigation.sources.logs import LOG, Logs
 from foundation_lab.investigation.sources.metrics import Metrics
 from foundation_lab.investigation.sources.requests import Slices, find_rise_of_traffic
 from foundation_lab.investigation.traces import annotate_calls
-from foundation_lab.investigation.verdict import Verdict, reach_verdict
+from foundation_lab.investigation.verdict import JudgedPeriod, reach_verdict
 from foundation_lab.recording.events import Events
 from foundation_lab.recording.manifest.schema import SAMPLE
 from foundation_lab.recording.missing_data.unknown_outcomes import HAS_FAILED
@@ -64,9 +64,9 @@ class Inquiry:
         self.others = [each for each in (self.logs, metrics) if each is not None]
 
     @cached_property
-    def table(self) -> Table:
+    def table(self) -> SignalTable:
         """The series of all sources."""
-        table = Table(*self.recording._extent)
+        table = SignalTable(*self.recording._extent)
         if not self.requests.is_empty():
             self._add_calls(table)
         elif self.logs is not None:
@@ -76,7 +76,7 @@ class Inquiry:
         return table
 
     @cached_property
-    def changes(self) -> list[Change]:
+    def changes(self) -> list[EpisodeGroup]:
         """The incidents, the most harmful first, among the other changes."""
         is_simulated = not self.recording.facts.files
         calls = working_calls(self.recording) if self._has_inner_calls else self.recording.calls
@@ -95,7 +95,7 @@ class Inquiry:
         names = self.recording.calls.group_by("service").agg(is_client=is_sent.all())
         return set() if names["is_client"].all() else set(names.filter("is_client")["service"])
 
-    def judge_period(self, period: Period) -> Verdict:
+    def judge_period(self, period: Period) -> JudgedPeriod:
         """Return the verdict on a period that is compared with all other usual times."""
         harmful = []
         if not self.requests.is_empty():
@@ -103,7 +103,9 @@ class Inquiry:
         normal = self._find_normal(period, harmful, margin=math.inf)
         return self._judge(period._replace(normal=normal))
 
-    def judge_incident(self, period: Period, table: Table, changes: list[Change]) -> Verdict:
+    def judge_incident(
+        self, period: Period, table: SignalTable, changes: list[EpisodeGroup]
+    ) -> JudgedPeriod:
         """Return the verdict on an incident, which is compared with the usual times around it."""
         margin = max(_TIMES_AS_LONG * (period.end - period.start), BASELINE * unit_of(table))
         unusual = [each for each in changes if each.is_disturbance]
@@ -117,7 +119,7 @@ class Inquiry:
         starts = self.requests["start"].fill_null(self.requests["time"])
         return find_rise_of_traffic(starts, period, self.weight)
 
-    def is_overload(self, verdict: Verdict) -> bool:
+    def is_overload(self, verdict: JudgedPeriod) -> bool:
         """Return whether requests queued at the suspected service while the traffic rose."""
         return verdict.has_queue and self.find_rise_of_traffic(verdict.period) is not None
 
@@ -148,7 +150,7 @@ class Inquiry:
     def _replica_sets(self) -> ReplicaSets:
         return ReplicaSets(self.recording)
 
-    def _add_calls(self, table: Table) -> None:
+    def _add_calls(self, table: SignalTable) -> None:
         calls = self._calls if self._has_inner_calls else None  # first: it also finds the routes
         requests = requests_of(with_routes(self.recording))
         if self._has_inner_calls:
@@ -160,7 +162,7 @@ class Inquiry:
             table.add_calls(calls)
             table.add_steps(self._steps)
 
-    def _is_usual_queue(self, change: Change, anomalies: list[Episode]) -> bool:
+    def _is_usual_queue(self, change: EpisodeGroup, anomalies: list[Episode]) -> bool:
         """Return whether an incident is only a slowdown of calls that always queue."""
         seen = {each.signal for each in change.episodes}
         if change.kind != "incident" or not seen <= {signals.LATENCY, signals.OWN_TIME}:
@@ -174,7 +176,7 @@ class Inquiry:
         usual = calls.filter(~change.period.sides[0])
         return self.has_queue(usual) and not self.find_rise_of_traffic(change.period)
 
-    def _find_normal(self, period: Period, unusual: list[Change], margin: float) -> Spans:
+    def _find_normal(self, period: Period, unusual: list[EpisodeGroup], margin: float) -> Spans:
         """Return the times around a period; without unusual ones, if enough requests remain."""
         around = Period(period.start - margin, period.end + margin)
         apart = [each.period for each in unusual if not _lasts_far_longer(each.period, period)]
@@ -184,14 +186,14 @@ class Inquiry:
             return normal
         return around.without([period])
 
-    def _until_recovery(self, period: Period, unusual: list[Change]) -> Period:
+    def _until_recovery(self, period: Period, unusual: list[EpisodeGroup]) -> Period:
         """Return a period, with all later time if the recording shows no recovery from it."""
         is_last = any(each.lead.is_at_end and each.end == period.end for each in unusual)
         later = (self.requests["start"].fill_null(self.requests["time"]) > period.end).sum()
         is_unproven = later < FEWEST_REQUESTS <= len(self.requests)
         return period._replace(end=math.inf) if is_last or is_unproven else period
 
-    def _judge(self, period: Period, *, has_suspects: bool = True) -> Verdict:
+    def _judge(self, period: Period, *, has_suspects: bool = True) -> JudgedPeriod:
         ranking = self._find_in_calls(period) if has_suspects else None
         compared = _prefer_earlier(period, self.recording._extent)
         clues: list[Clue] = []

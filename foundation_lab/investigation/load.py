@@ -77,7 +77,7 @@ class _MoreCalls(NamedTuple):
         return Cause(self.cache, factor, f"its hit ratio seems to have fallen: {missed}")
 
 
-class Load:
+class VisitLoad:
     """The visits of services and their calls of other services, during a period and before it.
 
     Args:

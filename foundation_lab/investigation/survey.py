@@ -15,9 +15,9 @@ import polars as pl
 from foundation_lab.analytics.stats.floats import Numbers
 from foundation_lab.investigation.period import Period
 from foundation_lab.investigation.search import signals
-from foundation_lab.investigation.search.incidents import Change, find_changes
+from foundation_lab.investigation.search.incidents import EpisodeGroup, find_changes
 from foundation_lab.investigation.search.spikes import rank_incidents
-from foundation_lab.investigation.search.windows import Table
+from foundation_lab.investigation.search.windows import SignalTable
 from foundation_lab.investigation.sources.logs import LOG, Logs
 from foundation_lab.investigation.sources.metrics import Metrics
 from foundation_lab.recording.calls.clock_outliers import clock_outliers_of
@@ -50,7 +50,7 @@ def is_large(recording: Events) -> bool:
     return len(recording) > LARGE and imported_calls(recording) > LARGE
 
 
-class Survey:
+class SeriesSurvey:
     """The series of a large recording, without its outliers.
 
     Attributes:
@@ -63,7 +63,7 @@ class Survey:
         outliers = clock_outliers_of(recording)
         self._begin, self._end = (outliers.start, outliers.end) if outliers else recording._extent
         self._width = (self._end - self._begin) / _PARTS or 1.0
-        self.table = Table(self._begin, self._end)
+        self.table = SignalTable(self._begin, self._end)
         if _REQUEST in recording.counts:
             self.table.add_requests(*self._scan(_REQUEST))
         if _CALL in recording.counts:
@@ -71,7 +71,7 @@ class Survey:
         self._calls = self._count_calls()
 
     @cached_property
-    def changes(self) -> list[Change]:
+    def changes(self) -> list[EpisodeGroup]:
         """See `find_changes`. Logs and metrics count as well if they fit into the memory."""
         for event, source in ((LOG, Logs), (SAMPLE, Metrics)):
             if 0 < self._recording.counts.get(event, 0) <= LARGE:
@@ -115,7 +115,7 @@ class Survey:
         return self._time(firsts[best]), self._time(lasts[best])
 
     def _scan(self, event: str) -> tuple[pl.LazyFrame, pl.DataFrame]:
-        """Return the calls of an event as `Table.add_requests` takes them, and a sample of them."""
+        """Return the calls of an event for `SignalTable.add_requests`, and a sample of them."""
         has_operations = "operation" in self._recording.schema(event)
         operation = pl.col("operation") if has_operations else pl.lit(None, pl.String)
         is_no_outlier = pl.col("start").is_between(self._begin, self._end)

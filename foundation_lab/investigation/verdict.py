@@ -26,7 +26,7 @@ _MEASURED, _AMBIGUOUS = 6.0, 3.0
 beyond chance, and otherwise. The second alone stays within that of a weak clue of other sources."""
 
 
-class Verdict(NamedTuple):
+class JudgedPeriod(NamedTuple):
     """A period with the attributes of `Investigation` that all sources decide.
 
     `is_clear` says whether the service stands out from all others, `has_queue` whether the traces
@@ -56,21 +56,23 @@ class Verdict(NamedTuple):
         others = [each for each in self.clues if each.source != "traces"]
         return self.service is not None or any(each.strength >= NOTABLE for each in others)
 
-    def without_cause(self) -> Verdict:
+    def without_cause(self) -> JudgedPeriod:
         """Return the verdict with its clues, but without a suspect."""
         return self._replace(service=None, is_clear=False, services=self.services.clear())
 
-    def with_freeze(self, freeze: Freeze) -> Verdict:
+    def with_freeze(self, freeze: Freeze) -> JudgedPeriod:
         """Return the verdict against a frozen service; the times of its calls prove nothing."""
         clue = Clue(
             freeze.service, "traces", USUAL + _MEASURED, f"{freeze.service}: {freeze.reason}"
         )
         others = [each for each in self.clues if each.source != "traces"]
         services = with_sole_cause(self.services, freeze.service, freeze.reason)
-        verdict = Verdict(self.period, freeze.service, freeze.is_clear, services, [clue, *others])
+        verdict = JudgedPeriod(
+            self.period, freeze.service, freeze.is_clear, services, [clue, *others]
+        )
         return verdict._replace(is_confirmed=freeze.is_clear)
 
-    def with_any_candidate(self) -> Verdict:
+    def with_any_candidate(self) -> JudgedPeriod:
         """Return the verdict with the service of the `slight` clue, if no other is suspected."""
         if self.service is not None or self.slight is None:
             return self
@@ -83,7 +85,7 @@ class Verdict(NamedTuple):
 
 def reach_verdict(
     period: Period, ranking: Ranking | None, others: list[Clue], callees: Mapping[str, set[str]]
-) -> Verdict:
+) -> JudgedPeriod:
     """Return the verdict of all sources.
 
     Args:
@@ -101,12 +103,16 @@ def reach_verdict(
         by_score = scores(clues, callees)
         service = next(iter(by_score))
         is_clear = is_conclusive(service, others, callees)
-        return Verdict(period, service, is_clear, _reranked(services, by_score, clues), clues)
+        return JudgedPeriod(period, service, is_clear, _reranked(services, by_score, clues), clues)
     if ranking is None:
-        return Verdict(period, None, is_clear=False, services=services, clues=clues, slight=slight)
+        return JudgedPeriod(
+            period, None, is_clear=False, services=services, clues=clues, slight=slight
+        )
     has_queue = ranking.services["has_queue"].head(1).any()
     confirms = ranking.is_clear and ranking.services["is_worse_itself"][0]
-    return Verdict(period, ranking.service, ranking.is_clear, services, clues, has_queue, confirms)
+    return JudgedPeriod(
+        period, ranking.service, ranking.is_clear, services, clues, has_queue, confirms
+    )
 
 
 def with_sole_cause(services: pl.DataFrame, service: str, reason: str) -> pl.DataFrame:

@@ -10,7 +10,7 @@ from typing import Any
 from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.errors import InvalidRecording
 from foundation_lab.experiments.harness.executors.kept_runs import keeping_no_runs
-from foundation_lab.experiments.harness.forecasts.validation import FIGURES, Checked, Period
+from foundation_lab.experiments.harness.forecasts.validation import FIGURES, Checked, PeriodFigures
 from foundation_lab.experiments.harness.models.files import reference_in
 from foundation_lab.experiments.harness.models.scenario import ScenarioSource
 from foundation_lab.experiments.harness.settings import Overrides
@@ -172,11 +172,11 @@ def _with_arrivals(scenario: Scenario, other: Scenario, counterparts: dict[str, 
     )
 
 
-def _observed(scenario: Scenario) -> dict[str, Period]:
+def _observed(scenario: Scenario) -> dict[str, PeriodFigures]:
     learned = scenario.learned
     observed = {} if learned is None else learned.consumers | learned.workloads
     return {
-        name: Period(
+        name: PeriodFigures(
             rate=each.rate,
             requests=each.rate * scenario.horizon,
             figures={key: getattr(each, key) for key in FIGURES},
@@ -185,14 +185,14 @@ def _observed(scenario: Scenario) -> dict[str, Period]:
     }
 
 
-def _simulated(results: Results, horizon: float) -> dict[str, Period]:
+def _simulated(results: Results, horizon: float) -> dict[str, PeriodFigures]:
     outcomes = results.runs[0].finished
 
     def estimate(name: str) -> float | None:
         return results.metrics(name)[0].estimate(outcomes).estimate
 
     return {
-        client: Period(
+        client: PeriodFigures(
             rate=(estimate(f"{client}.finished") or 0.0) / horizon,
             requests=estimate(f"{client}.finished") or 0.0,
             figures={key: estimate(f"{client}.{key}") for key in FIGURES},

@@ -9,8 +9,8 @@ from foundation_lab.recording.traces.requests import TOLERANCE
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from foundation_lab.learning.limits.holds import Pool
-    from foundation_lab.learning.plans import Call, Plan
+    from foundation_lab.learning.limits.holds import InferredPool
+    from foundation_lab.learning.plans import PlannedCall, RequestPlan
     from foundation_lab.recording.traces.requests import Request
 
 PER_SECOND: Final = 1e9
@@ -27,13 +27,16 @@ class ExactSteps:
     """
 
     def __init__(
-        self, rows: Mapping[Request, int], holds: Mapping[Request, Plan], pools: Mapping[str, Pool]
+        self,
+        rows: Mapping[Request, int],
+        holds: Mapping[Request, RequestPlan],
+        pools: Mapping[str, InferredPool],
     ) -> None:
         self._rows = rows
         self._holds = holds
         self._pools = pools
 
-    def write(self, plan: Plan) -> list[Any]:
+    def write(self, plan: RequestPlan) -> list[Any]:
         """Return the steps of a plan."""
         steps = _work(plan.works[0])
         for place, stage in enumerate(plan.stages, 1):
@@ -46,7 +49,7 @@ class ExactSteps:
             steps.append({"error_rate": 1})
         return steps
 
-    def _write_branch(self, calls: list[Call]) -> list[Any]:
+    def _write_branch(self, calls: list[PlannedCall]) -> list[Any]:
         steps = []
         for call in calls:
             steps += _work(call.work)
@@ -62,7 +65,7 @@ class ExactSteps:
         return steps
 
 
-def hold_step(name: str, pool: Pool, steps: Any) -> dict[str, Any]:
+def hold_step(name: str, pool: InferredPool, steps: Any) -> dict[str, Any]:
     """Return the step that holds a pool during some steps, in either form."""
     handover = {"handover": pool.handover / PER_SECOND} if pool.handover else {}
     return {"hold": name, **handover, "steps": steps}

@@ -19,7 +19,7 @@ from foundation_lab.documents.html import for_notebook
 from foundation_lab.documents.text import render
 from foundation_lab.errors import InvalidFile, InvalidRecording
 from foundation_lab.formats import read
-from foundation_lab.investigation.survey import Survey
+from foundation_lab.investigation.survey import SeriesSurvey
 from foundation_lab.learning.assessment import (
     DRAWING,
     MORE_LOAD,
@@ -46,7 +46,7 @@ from foundation_lab.learning.periods import choose_sample
 from foundation_lab.learning.readable.correlation import CALIBRATED, apply_correlations, calibrate
 from foundation_lab.learning.scenario_text import HEADER, INDENT, scenario_text
 from foundation_lab.learning.system import USERS, System
-from foundation_lab.output.ownership import Kind, is_saved
+from foundation_lab.output.ownership import OutputKind, is_saved
 from foundation_lab.output.reservation import expanded, reserved
 from foundation_lab.prose import Verbatim
 from foundation_lab.recording.calls.table import imported_calls
@@ -612,7 +612,7 @@ def _choose_normal_period(recording: Recording) -> tuple[Recording, list[str]]:
     calls = imported_calls(recording)
     if calls <= MAX_SPANS:
         return recording, []
-    survey = Survey(recording)
+    survey = SeriesSurvey(recording)
     start, end = survey.busiest_normal_time(MAX_SPANS)
     which = "the busiest time without an incident" if survey.periods else "the busiest time"
     used = recording.clock.period(start, end)
@@ -697,5 +697,5 @@ def _no_table(file: Path) -> str | None:
     return None if is_own else "holds no recorded requests, so it will not be replaced"
 
 
-SCENARIO: Final = Kind("file", _no_scenario)
-TABLE: Final = Kind("file", _no_table)
+SCENARIO: Final = OutputKind("file", _no_scenario)
+TABLE: Final = OutputKind("file", _no_table)

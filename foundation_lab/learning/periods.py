@@ -44,7 +44,7 @@ _MILLISECOND: Final = 10**6
 """Periods move by multiples of this, which keeps the ticks of their clocks."""
 
 
-class Sample(NamedTuple):
+class TraceSample(NamedTuple):
     """Some whole traces of a recording.
 
     Attributes:
@@ -61,7 +61,7 @@ class Sample(NamedTuple):
     periods: int
 
 
-def choose_sample(rows: pl.DataFrame, most: int) -> Sample | None:
+def choose_sample(rows: pl.DataFrame, most: int) -> TraceSample | None:
     """Return a sample of about `most` of the requests in a `Table`.
 
     The result is ``None`` if the table is no larger, or if its traces are too long for the periods.
@@ -101,7 +101,7 @@ def choose_sample(rows: pl.DataFrame, most: int) -> Sample | None:
     period = pl.when(is_usual).then(pl.Series(parts))
     may_have_waited = _overlap_missing_traces(starts, ends, is_in_period)
     repeated = traces.select("trace", period=period).filter(is_chosen & ~may_have_waited)
-    return Sample(chosen.sort("start", maintain_order=True), repeated, periods)
+    return TraceSample(chosen.sort("start", maintain_order=True), repeated, periods)
 
 
 def _list_traces(rows: pl.DataFrame) -> pl.DataFrame:

@@ -52,7 +52,7 @@ _UNFINISHED_PART: Final = 4
 The traces show only that it would have taken longer."""
 
 
-class Call(msgspec.Struct, gc=False):
+class PlannedCall(msgspec.Struct, gc=False):
     """A call with all its attempts.
 
     Attributes:
@@ -78,13 +78,13 @@ class Call(msgspec.Struct, gc=False):
         return self.label[0]
 
 
-Stage = list[list[Call]]
+Stage = list[list[PlannedCall]]
 """Branches that run in parallel, each a sequence of calls."""
 
 _Pairs = set[tuple[Label, Label]]
 
 
-class Plan(msgspec.Struct, frozen=True, gc=False):
+class RequestPlan(msgspec.Struct, frozen=True, gc=False):
     """What a request did.
 
     Attributes:
@@ -110,7 +110,7 @@ class Plan(msgspec.Struct, frozen=True, gc=False):
         return self.request.outcome != "ok" and not self.fails
 
 
-def build_plans(requests: list[Request], policies: dict[str, Policy]) -> list[Plan]:
+def build_plans(requests: list[Request], policies: dict[str, Policy]) -> list[RequestPlan]:
     """Return the plans of the requests to one endpoint, in the same order."""
     calls = [_list_calls(request, policies) for request in requests]
     parallel = _find_parallel_pairs(calls)
@@ -120,12 +120,12 @@ def build_plans(requests: list[Request], policies: dict[str, Policy]) -> list[Pl
     return _complete_plans(plans)
 
 
-def list_targets(branch: list[Call]) -> tuple[str, ...]:
+def list_targets(branch: list[PlannedCall]) -> tuple[str, ...]:
     """Return the targets of the calls in a branch."""
     return tuple(call.target for call in branch)
 
 
-def _list_calls(request: Request, policies: dict[str, Policy]) -> list[Call]:
+def _list_calls(request: Request, policies: dict[str, Policy]) -> list[PlannedCall]:
     if not request.calls:
         return []
     found = group_attempts(request, policies)
@@ -143,7 +143,9 @@ def _list_calls(request: Request, policies: dict[str, Policy]) -> list[Call]:
     return calls
 
 
-def _make_call(caller: Request, attempts: list[Request], label: Label, policy: Policy) -> Call:
+def _make_call(
+    caller: Request, attempts: list[Request], label: Label, policy: Policy
+) -> PlannedCall:
     """Return a call whose times lie within the time for which its caller had a worker."""
     last = attempts[-1]
     sent = _clamp(attempts[0].sent, caller.begin, caller.end)
@@ -155,7 +157,7 @@ def _make_call(caller: Request, attempts: list[Request], label: Label, policy: P
 
     both_failed = last.answer != "ok" and caller.outcome != "ok"
     is_fatal = both_failed and not policy.ignore_errors
-    return Call(label, sent, received, network, is_fatal, attempts)
+    return PlannedCall(label, sent, received, network, is_fatal, attempts)
 
 
 def _clamp(time: int, earliest: int, latest: int) -> int:
@@ -164,7 +166,7 @@ def _clamp(time: int, earliest: int, latest: int) -> int:
     return min(max(time, earliest), latest)
 
 
-def _find_parallel_pairs(requests: list[list[Call]]) -> _Pairs:
+def _find_parallel_pairs(requests: list[list[PlannedCall]]) -> _Pairs:
     """Return the pairs of labels of calls that do not wait for each other, in both orders."""
     all_pairs = sum(len(calls) ** 2 // 2 for calls in requests)
     stride = 1 + all_pairs // _MAX_PAIRS
@@ -194,17 +196,17 @@ class _OpenStage:
         # The last answer of each branch, and its negated place, so that ties go to the first.
         self._ends: list[tuple[int, int]] = []
 
-    def add_branch(self, call: Call) -> None:
+    def add_branch(self, call: PlannedCall) -> None:
         insort(self._ends, (call.received, -len(self.branches)))
         self.branches.append([call])
 
-    def is_awaited_by(self, call: Call) -> bool:
+    def is_awaited_by(self, call: PlannedCall) -> bool:
         """Return whether a call follows every branch."""
         if self._count_ended(call) < len(self.branches):
             return False
         return not any(self._is_parallel(branch, call) for branch in self.branches)
 
-    def continue_branch(self, call: Call) -> bool:
+    def continue_branch(self, call: PlannedCall) -> bool:
         """Add a call to the branch that ended last before it; return false if it follows none."""
         for rank in reversed(range(self._count_ended(call))):
             received, negated_place = self._ends[rank]
@@ -216,14 +218,14 @@ class _OpenStage:
                 return True
         return False
 
-    def _count_ended(self, call: Call) -> int:
+    def _count_ended(self, call: PlannedCall) -> int:
         return bisect_right(self._ends, call.sent + TOLERANCE, key=itemgetter(0))
 
-    def _is_parallel(self, branch: list[Call], call: Call) -> bool:
+    def _is_parallel(self, branch: list[PlannedCall], call: PlannedCall) -> bool:
         return (branch[-1].label, call.label) in self._parallel
 
 
-def _build_plan(request: Request, calls: list[Call], parallel: _Pairs) -> Plan:
+def _build_plan(request: Request, calls: list[PlannedCall], parallel: _Pairs) -> RequestPlan:
     stages: list[Stage] = []
     works: list[int] = []
     current = None
@@ -249,10 +251,10 @@ def _build_plan(request: Request, calls: list[Call], parallel: _Pairs) -> Plan:
     for stage in stages:
         if len(stage) > 1:
             stage.sort(key=list_targets)
-    return Plan(request, stages, works, _fails_by_itself(request, calls))
+    return RequestPlan(request, stages, works, _fails_by_itself(request, calls))
 
 
-def _fails_by_itself(request: Request, calls: list[Call]) -> bool:
+def _fails_by_itself(request: Request, calls: list[PlannedCall]) -> bool:
     if request.outcome == request.answer == "ok":
         return False
     if request.outcome == "cancelled" or any(call.is_fatal for call in calls):
@@ -261,7 +263,7 @@ def _fails_by_itself(request: Request, calls: list[Call]) -> bool:
     return request.outcome != "ok" or caller_saw_an_error
 
 
-def _complete_plans(plans: list[Plan]) -> list[Plan]:
+def _complete_plans(plans: list[RequestPlan]) -> list[RequestPlan]:
     """Return the plans; each that was cut short is continued like one that was not.
 
     In the model, the call may succeed. Without its remaining steps, a cure would look too fast.
@@ -270,7 +272,7 @@ def _complete_plans(plans: list[Plan]) -> list[Plan]:
     if not lengths:
         return plans
 
-    by_beginning: dict[tuple[Shape, ...], list[Plan]] = defaultdict(list)
+    by_beginning: dict[tuple[Shape, ...], list[RequestPlan]] = defaultdict(list)
     for plan in plans:
         if plan.is_cut_short:
             continue
@@ -289,7 +291,7 @@ def _complete_plans(plans: list[Plan]) -> list[Plan]:
     return completed
 
 
-def _continue_plan(plan: Plan, donors: Iterator[Plan]) -> Plan:
+def _continue_plan(plan: RequestPlan, donors: Iterator[RequestPlan]) -> RequestPlan:
     """Return a plan with the remaining steps of the next suitable donor, which begins like it."""
     done = len(plan.stages)
     last_work = plan.works[done]

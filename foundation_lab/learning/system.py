@@ -30,7 +30,7 @@ from foundation_lab.learning.policies import GIVEN_UP, infer_policies
 from foundation_lab.learning.readable.call_sites import split_by_call_site
 from foundation_lab.learning.readable.durations import describe_durations
 from foundation_lab.learning.readable.steps import describe_plans
-from foundation_lab.learning.traffic import SampledTraffic, Traffic, horizon_after
+from foundation_lab.learning.traffic import SampledTraffic, TracedTraffic, horizon_after
 from foundation_lab.recording.traces.requests import valid_name
 from foundation_lab.scenario.recorded import COLUMNS
 from foundation_lab.units.quantities import MOST_OBJECTS
@@ -42,7 +42,7 @@ if TYPE_CHECKING:
     from foundation_lab.learning.limits.search import Quality
     from foundation_lab.learning.limits.slots import Slots
     from foundation_lab.learning.load.users import Users
-    from foundation_lab.learning.plans import Plan
+    from foundation_lab.learning.plans import RequestPlan
     from foundation_lab.learning.policies import Policy
     from foundation_lab.learning.readable.steps import Own, Readable
     from foundation_lab.recording.traces.requests import Request
@@ -117,7 +117,7 @@ class System:
         self.services = group_by(real, lambda each: each.service)
         self.endpoints = group_by(real, lambda each: each.target)
         self.entries = find_entries(self.endpoints)
-        self.traffic = Traffic.of(self.endpoints, horizon)
+        self.traffic = TracedTraffic.of(self.endpoints, horizon)
         names: set[str] = set()
         self.workloads = {
             valid_name(target, names): target
@@ -134,7 +134,7 @@ class System:
         if quality.sample_rate < 1 and not is_part:
             self.bursts = find_bursts(self.services, self.workers, horizon, quality.sample_rate)
 
-        self.plans: dict[str, list[Plan]] = {}
+        self.plans: dict[str, list[RequestPlan]] = {}
         self._policy_services: dict[str, dict[str, Any]] = {}
         self._names = {*self.services, *self.pools}  # those that a policy cannot get
         self.shared_slots: dict[str, Slots] = {
@@ -155,7 +155,7 @@ class System:
                 self._add_contention(name)
 
     def add_traffic(self, rows: pl.DataFrame, repeated: pl.DataFrame) -> System:
-        """Return a system that was learned from a `Sample`, with the load of all rows."""
+        """Return a system that was learned from a `TraceSample`, with the load of all rows."""
         whole = copy(self)
         whole.traffic = SampledTraffic(rows, self.traffic, repeated)
         return whole

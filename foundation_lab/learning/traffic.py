@@ -39,7 +39,7 @@ _SCHEMA: Final = {
 """The fields of requests that are columns."""
 
 
-class Traffic:
+class TracedTraffic:
     """The requests of a recording, with their waits.
 
     Attributes:
@@ -54,7 +54,7 @@ class Traffic:
         self.queued: set[str] = set()
 
     @classmethod
-    def of(cls, endpoints: dict[str, list[Request]], horizon: float) -> Traffic:
+    def of(cls, endpoints: dict[str, list[Request]], horizon: float) -> TracedTraffic:
         """Return the traffic of some requests, which are given by their target."""
         requests = list(chain(*endpoints.values()))
         columns = {name: list(map(attrgetter(name), requests)) for name in _SCHEMA}
@@ -81,16 +81,16 @@ class Traffic:
         return counts.cast({"requests": pl.Int64})
 
 
-class SampledTraffic(Traffic):
+class SampledTraffic(TracedTraffic):
     """All requests of a recording, with the waits that were found in a sample of them.
 
     Args:
         rows: All requests, as in a `Table`.
         sample: The traffic of the sample.
-        repeated: See `Sample`.
+        repeated: See `TraceSample`.
     """
 
-    def __init__(self, rows: pl.DataFrame, sample: Traffic, repeated: pl.DataFrame) -> None:
+    def __init__(self, rows: pl.DataFrame, sample: TracedTraffic, repeated: pl.DataFrame) -> None:
         start, begin, end = pl.col("start"), pl.col("begin"), pl.col("end")
         key = ["target", "is_root"]
         names = [name for name in _SCHEMA if name != "begin"]

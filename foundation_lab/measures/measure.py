@@ -12,7 +12,7 @@ import numpy as np
 
 from foundation_lab.measures.metrics import METRICS, UNITS
 from foundation_lab.measures.study import Study
-from foundation_lab.measures.tally import Part, Tally, lengths_of, tally_of
+from foundation_lab.measures.tally import RunWork, Tally, lengths_of, tally_of
 from foundation_lab.units.values import COUNT, Bounds
 
 if TYPE_CHECKING:
@@ -185,7 +185,7 @@ class Metrics:
 
 def _tallied(study: Study, by: Sequence[str], edges: Numbers) -> tuple[list[Any], Tally]:
     """Return the key of each group, and a tally with a row for each group and period."""
-    parts, keys = list[Part | Tally](), []
+    parts, keys = list[RunWork | Tally](), []
     seconds: dict[tuple[Any, ...], Numbers] = {}
     of_runs = [name for name in by if name != "stream"]
     run_keys = {}
@@ -210,17 +210,17 @@ def _tallied(study: Study, by: Sequence[str], edges: Numbers) -> tuple[list[Any]
     return list(run_keys), replace(tally, seconds=lengths)
 
 
-def _stacked(parts: Sequence[Part | Tally]) -> Tally:
+def _stacked(parts: Sequence[RunWork | Tally]) -> Tally:
     """Return the rows of all parts. Tallying many together costs little more than one alone."""
-    of_items = [part for part in parts if isinstance(part, Part)]
+    of_items = [part for part in parts if isinstance(part, RunWork)]
     if parts and len(of_items) == len(parts):
         return tally_of(*of_items)
-    return Tally.stacked([tally_of(one) if isinstance(one, Part) else one for one in parts])
+    return Tally.stacked([tally_of(one) if isinstance(one, RunWork) else one for one in parts])
 
 
-def _part(work: Items | Tally, run: Replicate, periods: Numbers) -> Part | Tally:
+def _part(work: Items | Tally, run: Replicate, periods: Numbers) -> RunWork | Tally:
     if not isinstance(work, Tally):
-        return Part(work, run.horizon, periods)
+        return RunWork(work, run.horizon, periods)
     if run.tallied:
         rows = {period: row for row, period in enumerate(run.tallied)}
         return work.taken([rows[start, end] for start, end in periods.tolist()])

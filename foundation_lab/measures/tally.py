@@ -167,7 +167,7 @@ class Tally:
         return Tally(**columns)
 
 
-class Part(NamedTuple):
+class RunWork(NamedTuple):
     """Some work, the start and end of its run, and those of some periods, which may overlap."""
 
     work: Items
@@ -175,7 +175,7 @@ class Part(NamedTuple):
     periods: Numbers
 
 
-def tally_of(*parts: Part) -> Tally:
+def tally_of(*parts: RunWork) -> Tally:
     """Return a row for each period of each part. All parts must have equally many periods."""
     streams, periods = [part.work for part in parts], np.array([part.periods for part in parts])
     # The axes are the part, the period, and its start and end.
@@ -247,7 +247,7 @@ def _members(states: tuple[State, ...]) -> Numbers:
     return np.array([state in states for state in State])
 
 
-def _unsure_in(parts: Sequence[Part], cuts: Numbers) -> Numbers:
+def _unsure_in(parts: Sequence[RunWork], cuts: Numbers) -> Numbers:
     """Return how many items without a recorded outcome started in each period, and ended in it."""
     counts = np.zeros((2, *cuts.shape[:2]))
     for at, part in enumerate(parts):
@@ -258,7 +258,7 @@ def _unsure_in(parts: Sequence[Part], cuts: Numbers) -> Numbers:
     return counts
 
 
-def _ends_of(parts: Sequence[Part], cuts: Numbers) -> Numbers:
+def _ends_of(parts: Sequence[RunWork], cuts: Numbers) -> Numbers:
     """Return how many items finished and succeeded in each period, and were in flight after it."""
     inside, places = np.empty_like(cuts), np.empty((3, *cuts.shape))
     for at, (work, (_, last), _) in enumerate(parts):

@@ -40,7 +40,7 @@ SEARCHED_BYTES: Final = 16_000_000
 """The number of bytes of a page that are searched for its mark, which may follow plotly.js."""
 
 
-class Kind(NamedTuple):
+class OutputKind(NamedTuple):
     """A kind of output.
 
     Attributes:
@@ -235,19 +235,19 @@ def _with_article(what: str) -> str:
     return f"{'an' if what[0] in 'aeiou' else 'a'} {what}"
 
 
-def export_of(names: Collection[str]) -> Kind:
+def export_of(names: Collection[str]) -> OutputKind:
     """Return the kind of an export, given the event names of its recording."""
-    return Kind("folder", partial(_no_export, names=names))
+    return OutputKind("folder", partial(_no_export, names=names))
 
 
-def _page(what: str, mark: bytes, *, by_force: bool) -> Kind:
+def _page(what: str, mark: bytes, *, by_force: bool) -> OutputKind:
     objection = partial(_no_page, what=what, mark=mark)
-    return Kind("file", objection, by_force, partial(_lacks_checksum, mark=mark))
+    return OutputKind("file", objection, by_force, partial(_lacks_checksum, mark=mark))
 
 
-RECORDING: Final = Kind("folder", _no_recording)
-AGGREGATES: Final = Kind("file", _no_aggregates)
-GATE_SUMMARY: Final = Kind("file", _no_gate_summary, by_force=False)
+RECORDING: Final = OutputKind("folder", _no_recording)
+AGGREGATES: Final = OutputKind("file", _no_aggregates)
+GATE_SUMMARY: Final = OutputKind("file", _no_gate_summary, by_force=False)
 REPORT: Final = _page("report", b'<meta name="generator" content="foundation-lab">', by_force=False)
 VIEW: Final = _page(
     "view", b'<meta name="generator" content="foundation-lab view">', by_force=False

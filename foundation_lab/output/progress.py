@@ -23,7 +23,7 @@ _PAUSE_FACTOR: Final = 60
 _screen: Final = Lock()
 
 
-class Figure(Protocol):
+class ProgressView(Protocol):
     """What is shown below the bar."""
 
     def html(self) -> str:
@@ -51,7 +51,7 @@ class Progress:
 
     def __init__(self, name: str, unit: str, *, delay: float | None = None) -> None:
         self.is_visible = False
-        self.figure: Figure | None = None
+        self.figure: ProgressView | None = None
         self._name = "".join(each if each.isprintable() else " " for each in name)
         self._unit = unit
         self._delay = DELAY if delay is None else delay

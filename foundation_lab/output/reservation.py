@@ -23,7 +23,7 @@ from typing import Final
 
 from foundation_lab._interface.interrupts import heeding_interrupts
 from foundation_lab.output.file_names import DEVICES_OF_WINDOWS
-from foundation_lab.output.ownership import Kind
+from foundation_lab.output.ownership import OutputKind
 from foundation_lab.output.scratch import (
     SUFFIX,
     Scratch,
@@ -73,7 +73,9 @@ class Output:
         new: The path at which the output is written before it is moved to `path`.
     """
 
-    def __init__(self, path: Path, kind: Kind, scratch: Scratch, *, force: bool, cli: bool) -> None:
+    def __init__(
+        self, path: Path, kind: OutputKind, scratch: Scratch, *, force: bool, cli: bool
+    ) -> None:
         self.path = path
         self._target = Path(os.path.realpath(path))
         self._scratch = scratch.folder
@@ -133,7 +135,7 @@ class _Addition(Output):
 
 @contextmanager
 def reserved(
-    path: str | Path, kind: Kind, *, force: bool = False, cli: bool = False
+    path: str | Path, kind: OutputKind, *, force: bool = False, cli: bool = False
 ) -> Iterator[Output]:
     """Reserve a file or folder for this process within the block.
 
@@ -223,7 +225,7 @@ def require_valid_name(path: Path) -> None:
             )
 
 
-def require_replaceable(path: Path, kind: Kind, *, force: bool, cli: bool = False) -> None:
+def require_replaceable(path: Path, kind: OutputKind, *, force: bool, cli: bool = False) -> None:
     """Raise `FileExistsError` if a path holds something that must not be replaced."""
     with suppress(FileNotFoundError, NotADirectoryError):
         path.lstat()  # from Python 3.14 on, `exists` hides other errors, such as a name too long
@@ -245,7 +247,7 @@ def require_replaceable(path: Path, kind: Kind, *, force: bool, cli: bool = Fals
         raise FileExistsError(message)
 
 
-def _alternative(kind: Kind, *, cli: bool) -> str:
+def _alternative(kind: OutputKind, *, cli: bool) -> str:
     return f"a different {kind.noun}{' with --out' if cli else ''}"
 
 

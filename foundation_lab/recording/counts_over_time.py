@@ -170,7 +170,7 @@ def with_service(recording: Events, event: str, columns: list[str]) -> pl.DataFr
 # -- Numbers of events -----------------------------------------------------------------------------
 
 
-class Tally:
+class EmitterCounts:
     """The number of events of a recording by emitter and event name."""
 
     def __init__(self, recording: Events) -> None:

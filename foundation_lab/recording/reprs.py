@@ -11,7 +11,7 @@ from foundation_lab.prose import plain
 from foundation_lab.recording.manifest.schema import Facts
 from foundation_lab.recording.texts.secrets import without_secrets
 from foundation_lab.telemetry.events.simpy import known_unit
-from foundation_lab.units.clock import Clock
+from foundation_lab.units.clock import WallClock
 from foundation_lab.units.formatting import printable
 from foundation_lab.units.model_time import from_seconds
 
@@ -127,4 +127,4 @@ def period_text(facts: Facts) -> str:
     """Return the period of real events, or its length if it has no dates."""
     if facts.start is None:
         return f"in {facts.until:g} seconds"
-    return f"from {Clock.of(facts.start, facts.until).period(0, facts.until, date=True)}"
+    return f"from {WallClock.of(facts.start, facts.until).period(0, facts.until, date=True)}"

@@ -46,7 +46,7 @@ _NO_KEY: Final = _NoKey()
 
 
 @dataclass(eq=False, slots=True)
-class Entry:
+class CacheEntry:
     """A cached value or error, with the times of its storage and expiry in seconds."""
 
     value: Any
@@ -131,8 +131,8 @@ class Cache(Service):
         self.single_flight = single_flight
         self.jitter = jitter
         self._clock: Clock = sim if clock is None else clock
-        self._entries: OrderedDict[Hashable, Entry] = OrderedDict()
-        self._loads: dict[Hashable, list[Load]] = {}
+        self._entries: OrderedDict[Hashable, CacheEntry] = OrderedDict()
+        self._loads: dict[Hashable, list[PendingLoad]] = {}
         self._stream = sim.stream(f"cache.{name}.jitter")
         self._hits = sim.telemetry.emitting(events.cache.Hit)
         self._misses = sim.telemetry.emitting(events.cache.Miss)
@@ -211,7 +211,7 @@ class Cache(Service):
                 if not leads:
                     return value
             else:
-                load = Load(process)
+                load = PendingLoad(process)
                 loads.append(load)
             try:
                 if not joined:
@@ -265,7 +265,7 @@ class Cache(Service):
             self._evict(key, "flushed")
         return len(keys)
 
-    def peek(self, key: Hashable) -> Entry | None:
+    def peek(self, key: Hashable) -> CacheEntry | None:
         """Return the entry of a key unless it has expired; this does not count as a use."""
         entry = self._entries.get(key)
         return None if entry is None or reached(entry.expires, self._clock.now) else entry
@@ -315,7 +315,7 @@ class Cache(Service):
 
     @relay
     def _join(
-        self, load: Load, key: Hashable, process: Process
+        self, load: PendingLoad, key: Hashable, process: Process
     ) -> Generator[Any, Any, tuple[bool, Any]]:
         """Wait for a shared load; return whether to take it over, and its result if not."""
         waiter = self.sim.wait(f"the load of {key!r} by cache {self.name!r}")
@@ -333,7 +333,7 @@ class Cache(Service):
             load.leader = process
         return leads, value
 
-    def _fail(self, load: Load, key: Hashable, error: BaseException) -> None:
+    def _fail(self, load: PendingLoad, key: Hashable, error: BaseException) -> None:
         """Tell all that wait for a load of the exception that has ended it."""
         if not isinstance(error, Exception) or isinstance(error, _NOT_OF_THE_LOAD):
             self._give_up(load, key)
@@ -343,12 +343,12 @@ class Cache(Service):
             self._keep(key, None, error, self.negative_ttl)
         load.settle(None, error)
 
-    def _give_up(self, load: Load, key: Hashable) -> None:
+    def _give_up(self, load: PendingLoad, key: Hashable) -> None:
         """Pass a load on to the next waiting caller, or end it if there is none."""
         if not load.hand_over():
             self._finish(load, key)
 
-    def _finish(self, load: Load, key: Hashable) -> bool:
+    def _finish(self, load: PendingLoad, key: Hashable) -> bool:
         """Remove a load from those in progress; return whether its result is to be stored."""
         loads = self._loads.get(key)
         if loads is None or load not in loads:
@@ -362,7 +362,7 @@ class Cache(Service):
         now, entries = self._clock.now, self._entries
         if self.jitter:
             ttl *= 1 - self.jitter * self._stream.random()
-        entries[key] = Entry(value, error, now, now + ttl)
+        entries[key] = CacheEntry(value, error, now, now + ttl)
         entries.move_to_end(key)
         while self.max_size is not None and len(entries) > self.max_size:
             self._evict(next(iter(entries)), "least_used")
@@ -383,7 +383,7 @@ BECOME_LEADER: Final = (True, None)
 """Sent to the caller that takes over a load; the others receive ``(False, result)``."""
 
 
-class Load(msgspec.Struct, eq=False):
+class PendingLoad(msgspec.Struct, eq=False):
     """A load in progress: the process that loads, and the callers that wait for it, in order."""
 
     leader: Process | None  # None until the next leader resumes

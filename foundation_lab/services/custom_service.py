@@ -24,7 +24,7 @@ from foundation_lab.services.custom.methods import (
 )
 from foundation_lab.services.custom.open_calls import Dropped, OpenCalls
 from foundation_lab.services.custom.own_events import is_in_own_queue, may_wait_for
-from foundation_lab.services.custom.workers import Turn
+from foundation_lab.services.custom.workers import WorkTurn
 from foundation_lab.services.service import Service
 from foundation_lab.simulation.arguments import length
 from foundation_lab.simulation.calls.invocation import invoke
@@ -302,7 +302,7 @@ class CustomService(Service):
         with self.sim.telemetry.context(correlation_id=getattr(first, "_request", None)):
             return times.sample(self.sim.stream(f"{self.kind}.{self.name}.work"))
 
-    def __begin_without_jobs(self, worker: object) -> Turn:
+    def __begin_without_jobs(self, worker: object) -> WorkTurn:
         """Begin work in the background, which may be for callers that handed over no job."""
         if isinstance(worker, Process) and not self.__jobs.arrivals:
             callers = (call.process for call in self._call_guard.open.values())

@@ -18,10 +18,10 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
     from contextlib import AbstractContextManager
 
-    from foundation_lab.output.progress import Figure
+    from foundation_lab.output.progress import ProgressView
     from foundation_lab.simulation.engine import Simulation
 
-    Live = Callable[[Simulation, float], AbstractContextManager[Figure]]
+    Live = Callable[[Simulation, float], AbstractContextManager[ProgressView]]
 
 
 def complete(

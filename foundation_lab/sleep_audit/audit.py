@@ -13,7 +13,7 @@ from foundation_lab.sleep_audit.costs import cost
 from foundation_lab.sleep_audit.durations import exactly
 from foundation_lab.sleep_audit.finding import Audit, Finding, Problem, rounded
 from foundation_lab.sleep_audit.project import Project
-from foundation_lab.sleep_audit.purposes import Verdict, classify
+from foundation_lab.sleep_audit.purposes import PurposeGuess, classify
 from foundation_lab.sleep_audit.replacements import replacement
 from foundation_lab.sleep_audit.sites import SLEEPERS
 from foundation_lab.sleep_audit.source_files import allowances, lines_that_allow, read_all
@@ -96,7 +96,7 @@ def _finding(
     )
 
 
-def _verdict(place: Place, project: Project, callers: tuple[Wrapper, ...]) -> Verdict:
+def _verdict(place: Place, project: Project, callers: tuple[Wrapper, ...]) -> PurposeGuess:
     """Return the verdict on a sleep; a wrapper contributes that on the first sleep in it."""
     wrapper, inherited = place.wrapper, None
     if wrapper is not None and wrapper not in callers:

@@ -146,7 +146,7 @@ _LONGEST_QUOTE: Final = 80
 """These two limits keep the evidence of a finding to a few lines."""
 
 
-class Verdict(NamedTuple):
+class PurposeGuess(NamedTuple):
     """A purpose, its confidence from 0 to 1, and the evidence in words, the strongest first."""
 
     purpose: Purpose
@@ -154,7 +154,7 @@ class Verdict(NamedTuple):
     evidence: tuple[str, ...]
 
 
-def classify(place: Place, each: Bounds, inherited: Verdict | None) -> Verdict:
+def classify(place: Place, each: Bounds, inherited: PurposeGuess | None) -> PurposeGuess:
     """Return the purpose of a sleep of this duration; `inherited` is that of its wrapper."""
     clues = [*_of_sleep(place, each), *_of_comment(place)]
     if place.site.kind != "fixture":
@@ -163,7 +163,7 @@ def classify(place: Place, each: Bounds, inherited: Verdict | None) -> Verdict:
         weight = _Clues.VERDICT_OF_WRAPPER * inherited.confidence
         clues.append(Clue(inherited.purpose, weight, "the wrapper waits for it"))
     if not clues:
-        return Verdict(Purpose.UNKNOWN, 0.0, ("there is no evidence around it",))
+        return PurposeGuess(Purpose.UNKNOWN, 0.0, ("there is no evidence around it",))
     weights: dict[Purpose, float] = defaultdict(float)
     for clue in clues:
         weights[clue.purpose] += clue.weight
@@ -172,7 +172,7 @@ def classify(place: Place, each: Bounds, inherited: Verdict | None) -> Verdict:
     confidence = first / (first + second) * min(1.0, first / _Clues.FULL_CONFIDENCE)
     own = sorted((clue for clue in clues if clue.purpose is best), key=lambda clue: -clue.weight)
     reasons = tuple(dict.fromkeys(clue.words for clue in own))
-    return Verdict(best, round(confidence, 2), reasons[:_MOST_REASONS])
+    return PurposeGuess(best, round(confidence, 2), reasons[:_MOST_REASONS])
 
 
 def _of_sleep(place: Place, each: Bounds) -> Iterator[Clue]:

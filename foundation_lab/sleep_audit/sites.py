@@ -61,7 +61,7 @@ MAY_SLEEP = re.compile(
 """Files with direct sleeps match this pattern, or contain an alias of a sleeper."""
 
 
-class Search:
+class SleepSearch:
     """The search for sleeps in a module; `aliases` are the names of sleepers in other modules."""
 
     def __init__(self, project: Project, module: Module, aliases: set[str]) -> None:

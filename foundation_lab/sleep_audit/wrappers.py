@@ -17,7 +17,7 @@ from foundation_lab.sleep_audit.module import (
     parameters,
 )
 from foundation_lab.sleep_audit.project import Defined, Project
-from foundation_lab.sleep_audit.sites import MAY_SLEEP, Search, Site
+from foundation_lab.sleep_audit.sites import MAY_SLEEP, Site, SleepSearch
 
 
 class Place(NamedTuple):
@@ -76,7 +76,7 @@ def find_places(project: Project) -> list[Place]:
         if not (MAY_SLEEP.search(text) or any(alias in text for alias in aliases)):
             project.parse(path)  # notes syntax errors
         elif module := project.module(path):
-            sites = Search(project, module, aliases).sites()
+            sites = SleepSearch(project, module, aliases).sites()
             places += [Place(module, site, module.scope[site.node]) for site in sites]
     wrappers: dict[ast.AST, Wrapper] = {}
     found = places

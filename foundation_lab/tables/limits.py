@@ -12,7 +12,7 @@ from typing import NamedTuple
 from foundation_lab.errors import InvalidFile
 
 
-class Limit(NamedTuple):
+class ContentLimit(NamedTuple):
     """A limit for the content of a file.
 
     Attributes:
@@ -38,12 +38,12 @@ class Limit(NamedTuple):
             )
 
 
-BYTES = Limit("bytes", 600_000_000, 100)
-ROWS = Limit("rows", 10_000_000, 1)
-COLUMNS = Limit("columns", 100_000, 0)
-VALUES = Limit("values", 100_000_000, 10)
-LINE = Limit("characters in one line", 10_000_000, 1)
-CELLS = Limit("cells", 20_000_000, 1)
+BYTES = ContentLimit("bytes", 600_000_000, 100)
+ROWS = ContentLimit("rows", 10_000_000, 1)
+COLUMNS = ContentLimit("columns", 100_000, 0)
+VALUES = ContentLimit("values", 100_000_000, 10)
+LINE = ContentLimit("characters in one line", 10_000_000, 1)
+CELLS = ContentLimit("cells", 20_000_000, 1)
 """For workbooks, whose cells become Python objects; empty cells before the last one count."""
 
 AS_CSV = "Save only the rows and columns that you need as an uncompressed CSV file."

@@ -14,7 +14,7 @@ from foundation_lab.telemetry.event import RESERVED_FIELDS, Event, catalogue, fi
 from foundation_lab.telemetry.masking import message_of
 from foundation_lab.telemetry.pattern import EventName, declared_class, dotted, matcher
 from foundation_lab.telemetry.record import Record
-from foundation_lab.telemetry.shared_names import Reader, filtered_fields
+from foundation_lab.telemetry.shared_names import EventReader, filtered_fields
 from foundation_lab.telemetry.unmatched import Selection
 
 Policy = Literal["detach", "keep", "raise"] | int
@@ -71,12 +71,14 @@ def readers_of(
     patterns: Iterable[EventName],
     handler: object,
     where: Callable[[Record], bool] | Mapping[str, Any] | None,
-) -> list[Reader]:
+) -> list[EventReader]:
     """Return a handler's patterns, if it would get a built-in event and its namesake alike."""
     # Our rules and checks filter inside their handlers, and a predicate may tell the two apart.
     if callable(where) or str(getattr(handler, "__module__", "")).startswith("foundation_lab."):
         return []
-    return [Reader(f"Handler {handler_id!r}", each, filtered_fields(where)) for each in patterns]
+    return [
+        EventReader(f"Handler {handler_id!r}", each, filtered_fields(where)) for each in patterns
+    ]
 
 
 def _check_fields(event: type[Event] | None, names: Iterable[str]) -> None:

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 _REPORTED: Final[WeakKeyDictionary[object, set[str]]] = WeakKeyDictionary()
 
 
-class Reader(NamedTuple):
+class EventReader(NamedTuple):
     """A metric, rule or handler that selects events by name.
 
     Attributes:

@@ -28,7 +28,7 @@ from foundation_lab.telemetry.spelling import is_misspelt
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Iterable
 
-    from foundation_lab.telemetry.shared_names import Reader
+    from foundation_lab.telemetry.shared_names import EventReader
 
     FieldsOf = Callable[[str], Iterable[str]]
     """Returns the field names of a stored table."""
@@ -58,15 +58,15 @@ class Doubts:
     """Selections to check against the recorded events. Each problem is reported once."""
 
     def __init__(
-        self, selections: Iterable[Selection] = (), readers: Iterable[Reader] = ()
+        self, selections: Iterable[Selection] = (), readers: Iterable[EventReader] = ()
     ) -> None:
         self.selections = list(selections)
-        self.readers: dict[object, Reader] = {}
+        self.readers: dict[object, EventReader] = {}
         self.add_readers(readers)
         self._checked = (0, 0)
         self._reported: set[str] = set()
 
-    def add_readers(self, readers: Iterable[Reader]) -> None:
+    def add_readers(self, readers: Iterable[EventReader]) -> None:
         """Keep one reader of each kind, since a model may attach a handler for every request."""
         for reader in readers:
             self.readers.setdefault((type(reader.event), reader.event, reader.fields), reader)

@@ -1,7 +1,7 @@
 """Moments: how users write a time, how answers print one, and which second of a run it is.
 
 Every argument and option that takes a moment reads it here. So all of them accept the same forms,
-and whatever `Clock.text` prints:
+and whatever `WallClock.text` prints:
 
 | form | examples |
 |---|---|
@@ -36,7 +36,7 @@ _GROUPED: Final = r"-?\d{1,3}(,\d{3})+(\.\d+)? (s|min|h|d)"
 
 
 @dataclass(frozen=True, slots=True)
-class Clock:
+class WallClock:
     """The wall clock of a run. It keeps the UTC offset of its start throughout.
 
     Attributes:
@@ -56,7 +56,7 @@ class Clock:
     unit: Unit | None = field(default=None, repr=False)
 
     @classmethod
-    def of(cls, start: datetime | str | None, length: float = 0.0) -> Clock:
+    def of(cls, start: datetime | str | None, length: float = 0.0) -> WallClock:
         """Return the clock that begins at a date, which may be ISO 8601 text."""
         start = datetime.fromisoformat(start) if isinstance(start, str) else start
         if start is not None and (offset := start.utcoffset()) is not None:
@@ -149,7 +149,7 @@ class Clock:
         return self.start
 
 
-def clock_in(unit: Unit | None, start: datetime | str | None, length: float) -> Clock:
+def clock_in(unit: Unit | None, start: datetime | str | None, length: float) -> WallClock:
     """Return the clock of a run, which has the unit only if there is no wall-clock time.
 
     >>> from foundation_lab.units.formatting import unit_of
@@ -157,7 +157,7 @@ def clock_in(unit: Unit | None, start: datetime | str | None, length: float) -> 
     >>> clock.text(45_000), clock.seconds("12.5 h")
     ('12.5 h', 45000.0)
     """
-    return Clock.of(start, length) if unit is None or start else Clock(None, length, unit)
+    return WallClock.of(start, length) if unit is None or start else WallClock(None, length, unit)
 
 
 def clock_time(value: object) -> datetime | time | None:

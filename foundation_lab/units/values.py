@@ -7,7 +7,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Any, Final, NamedTuple, TypeGuard
 
-from foundation_lab.units.clock import Clock
+from foundation_lab.units.clock import WallClock
 from foundation_lab.units.formatting import (
     SECOND,
     duration_text,
@@ -92,7 +92,7 @@ class Formatter:
     ('60 ms → 5.07 s', '120–160 s', '+6 ms/min')
     """
 
-    clock: Clock = field(default_factory=Clock)
+    clock: WallClock = field(default_factory=WallClock)
     in_model_time: bool = False
     decimals: int = 0
 

@@ -29,7 +29,7 @@ if TYPE_CHECKING:
     from foundation_lab.simulation.resources.slots import Slots
 
 
-class Ledger:
+class RequestCounter:
     """Counts the requests that a client has sent, and those that have ended.
 
     `draw` returns the attributes of a new request, if requests have any.
@@ -100,11 +100,11 @@ def request(
     with telemetry.context(correlation_id=sim.request_ids(client)() if is_new else None):
         if is_new:
             _give_attributes(sim, RequestAttributes({}, client))
-        return (yield from entered(Ledger(sim, client, draw), call))
+        return (yield from entered(RequestCounter(sim, client, draw), call))
 
 
 @stating(lambda own: OpenItem("requests", own["client"], float(own["started"])))
-def entered(ledger: Ledger, call: Callable[[], Any]) -> Generator[Any, Any, str]:
+def entered(ledger: RequestCounter, call: Callable[[], Any]) -> Generator[Any, Any, str]:
     """Make one request, as `request` does, and count its end in a ledger."""
     sim, client, finishes = ledger.sim, ledger.client, ledger.finishes
     started = sim.now
@@ -151,7 +151,7 @@ def entered(ledger: Ledger, call: Callable[[], Any]) -> Generator[Any, Any, str]
     return outcome
 
 
-def is_open(generator: Any, ledger: Ledger) -> bool:
+def is_open(generator: Any, ledger: RequestCounter) -> bool:
     """Return whether a generator is an unfinished request of a ledger."""
     if getattr(generator, "gi_code", None) is not entered.__code__:
         return False
@@ -202,7 +202,7 @@ class Sender:
         self.name = name
         sim.add(self)
         self._node = sim.telemetry.running.context.node if node is None else node
-        self._ledger = Ledger(sim, name, draw)
+        self._ledger = RequestCounter(sim, name, draw)
         self._client_only = RequestAttributes({}, name)  # until a request has drawn its own
         self._asking: dict[Process, Generator[Any, Any, str]] = {}
 

@@ -8,7 +8,7 @@ import pytest
 
 from foundation_lab import Latency, Simulation, exponential, inject
 from foundation_lab.agents import AgentRegistry, Coordinator, MajorityVote, Network, PeerSession
-from foundation_lab.agents.network.requests import Request
+from foundation_lab.agents.network.requests import OpenRequest
 from foundation_lab.agents.protocols import Gossip
 from foundation_lab.simulation.kernel.timer import Timer
 
@@ -101,4 +101,4 @@ def test_requests_sessions_and_timers_are_freed_without_the_garbage_collector():
     registry = team(1, main=ask, behaviour=lambda agent, message: agent.reply(message))
     registry.sim.run()
     kinds = [type(each) for each in gc.get_objects(0)]
-    assert sum(issubclass(kind, Request | PeerSession | Timer) for kind in kinds) < 5
+    assert sum(issubclass(kind, OpenRequest | PeerSession | Timer) for kind in kinds) < 5

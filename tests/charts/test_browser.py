@@ -9,23 +9,23 @@ from foundation_lab.charts import palette
 from foundation_lab.charts.drawing.canvas import Canvas
 from foundation_lab.charts.drawing.chart import Axis, Caption, Lane, RunTime
 from foundation_lab.charts.drawing.labels import short_labels
-from foundation_lab.charts.drawing.marks import Heat, Line, Request
+from foundation_lab.charts.drawing.marks import Heat, Line, PointRequest
 from foundation_lab.charts.drawing.timeline import Timeline
-from foundation_lab.charts.names import Names
+from foundation_lab.charts.names import NameStyles
 from foundation_lab.charts.page.graphic import graphic_of
-from foundation_lab.charts.shapes.curves import Curve, Limit, Panel
-from foundation_lab.charts.shapes.dots import Column, Dots, dots
+from foundation_lab.charts.shapes.curves import Curve, LimitLine, Panel
+from foundation_lab.charts.shapes.dots import DotColumn, Dots, dots
 from foundation_lab.charts.shapes.timeline import Strip, Text, timeline
 from foundation_lab.documents.blocks import Figure, Section
 from foundation_lab.documents.page import render
-from foundation_lab.units.clock import Clock
+from foundation_lab.units.clock import WallClock
 from foundation_lab.units.values import PER_SECOND, SECONDS
 from tests.reporting.chromium import CHROMIUM, FLAGS, FLAWS, NEEDS_CHROMIUM
 
 pytestmark = NEEDS_CHROMIUM
 
 WIDTH = 390
-CLOCK = Clock(None, 100)
+CLOCK = WallClock(None, 100)
 NAMES = [f"customer_facing_mobile_application_for_the_region_{n:02}" for n in range(20)]
 
 
@@ -33,7 +33,7 @@ def latency(end=100):
     """Return a line that has the value n ms, and the request ``r-n``, at n seconds."""
     x = Axis("time (s)", range=(0, end), time=RunTime(CLOCK, 0, end))
     times = np.arange(0, end + 1, 10)
-    requests = [Request(f"r-{n}", f"lab.plot(run, request='r-{n}')") for n in times]
+    requests = [PointRequest(f"r-{n}", f"lab.plot(run, request='r-{n}')") for n in times]
     canvas = Canvas("Latency", x, Axis("latency (ms)"))
     canvas.add(Line("p99", times, times, requests=requests))
     return canvas.finish()
@@ -52,14 +52,16 @@ def strips():
 def crowded():
     """Return a timeline in which lines end together, faults overlap, and all names are long."""
     time, starts = Timeline(CLOCK, (0, 100)), np.arange(0, 100, 10)
-    time.names = Names(palette.colours_of(NAMES), short_labels(NAMES), streams=frozenset(NAMES))
+    time.names = NameStyles(
+        palette.colours_of(NAMES), short_labels(NAMES), streams=frozenset(NAMES)
+    )
     curves = [
         Curve(name, starts, 1.234 * (starts == 10 * n) + 0.01, kind="steps", ends=starts + 10)
         for n, name in enumerate(NAMES[:9])
     ]
     captions = [Caption(time.names.label(NAMES[0]), "capacity 1,000 → 40", palette.BLUE)]
     rows = [
-        Panel("p99 latency", SECONDS, curves, limits=[Limit(0.011, "p95 ≤ 11 ms")], height=200),
+        Panel("p99 latency", SECONDS, curves, limits=[LimitLine(0.011, "p95 ≤ 11 ms")], height=200),
         Text("Resources", is_section=True),
         *[Strip(Panel("half-open", SECONDS, curves[:1], height=26), captions)] * 20,
     ]
@@ -73,7 +75,7 @@ def crowded():
 def estimates():
     points = [Dots("", range(4), [0.1, 0.2, 0.3, 0.4])]
     return dots(
-        "Dots", NAMES[:4], [Column(name, SECONDS, points) for name in ("p50", "p95", "p99")]
+        "Dots", NAMES[:4], [DotColumn(name, SECONDS, points) for name in ("p50", "p95", "p99")]
     )
 
 
@@ -231,7 +233,7 @@ def test_request_is_pinned_with_its_code_in_a_notebook(page, way):
 def test_each_line_offers_its_request_the_nearest_first(page):
     chart = latency()
     (line,) = chart.marks
-    requests = [Request(each.id, f"other.plot(request='{each.id}')") for each in line.requests]
+    requests = [PointRequest(each.id, f"other.plot(request='{each.id}')") for each in line.requests]
     marks = [line, replace(line, name="other", y=line.y / 8, requests=requests)]
     page.set_content(graphic_of(replace(chart, marks=marks)).output())
     for down, first in ((0.95, "other"), (0.2, "lab")):

@@ -9,9 +9,9 @@ from foundation_lab.charts.drawing.labels import split_at_difference
 from foundation_lab.charts.drawing.marks import Bars, Heat, Intervals, Line, Points, Steps
 from foundation_lab.charts.page.graphic import graphic_of
 from foundation_lab.charts.palette import BLUE, RED
-from foundation_lab.units.clock import Clock
+from foundation_lab.units.clock import WallClock
 
-TIME = Axis("time (s)", range=(0, 10), time=RunTime(Clock(None, 10), 0, 10))
+TIME = Axis("time (s)", range=(0, 10), time=RunTime(WallClock(None, 10), 0, 10))
 ROWS = Axis(scale="category", is_reversed=True)
 
 
@@ -64,7 +64,7 @@ def test_name_of_a_parameter_is_not_written_as_a_unit():
 
 
 def test_times_are_on_the_clock_of_the_run():
-    x = Axis(range=(0, 600), time=RunTime(Clock.of("2026-03-02T12:00:00", 600), 0, 600))
+    x = Axis(range=(0, 600), time=RunTime(WallClock.of("2026-03-02T12:00:00", 600), 0, 600))
     assert tooltips(chart(Line("a", [60, 300], [1, 2]), x=x))[1] == ["12:05:00", "a: 2"]
     span = Bars("open", ["db"], [60], is_horizontal=True, starts=[300])
     ((row, text),) = tooltips(chart(span, x=x, y=ROWS))

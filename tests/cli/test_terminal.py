@@ -6,7 +6,7 @@ import pytest
 
 from foundation_lab.documents import text as as_text
 from foundation_lab.reporting.findings.evidence import Evidence
-from foundation_lab.reporting.run_report.request import Medium, Request
+from foundation_lab.reporting.run_report.request import Medium, ReportRequest
 from foundation_lab.reporting.run_report.tables import in_terminal
 from foundation_lab.scenario.build import build
 from foundation_lab.scenario.model import Scenario
@@ -17,7 +17,9 @@ from tests.verdicts.case import command
 
 def text_of(sim: Simulation) -> str:
     """Return the tables of a run as a terminal shows them."""
-    return as_text.render(list(in_terminal(Request(Evidence(sim.recording), Medium.TERMINAL))), 100)
+    return as_text.render(
+        list(in_terminal(ReportRequest(Evidence(sim.recording), Medium.TERMINAL))), 100
+    )
 
 
 def line_of(text: str, service: str) -> str:

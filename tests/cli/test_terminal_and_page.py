@@ -7,7 +7,7 @@ from typer.testing import CliRunner
 from foundation_lab.cli import app
 from foundation_lab.cli.printing import terminal
 from foundation_lab.reporting.findings.evidence import Evidence
-from foundation_lab.reporting.run_report.request import Medium, Request
+from foundation_lab.reporting.run_report.request import Medium, ReportRequest
 from foundation_lab.reporting.run_report.sections import blocks_of
 from foundation_lab.telemetry import events as e
 from tests.reporting.pages import Page, read_table, render
@@ -20,7 +20,7 @@ def test_cancelled_requests_and_times_are_the_same_in_both():
     script.append((75.0, e.fault.Injected("db", "f1", "outage", {})))
     recording = play(script, until=90.0)
     text = terminal.render(
-        recording, blocks_of(Request(Evidence(recording), Medium.TERMINAL))
+        recording, blocks_of(ReportRequest(Evidence(recording), Medium.TERMINAL))
     ).plain
     lines = [re.split(r"\s{2,}", line) for line in text.splitlines()]
 

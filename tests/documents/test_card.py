@@ -10,7 +10,7 @@ from foundation_lab.documents.layout import TextTable
 from foundation_lab.documents.table import Table
 from foundation_lab.documents.text import render
 from foundation_lab.prose import Note, code, plain
-from foundation_lab.units.clock import Clock
+from foundation_lab.units.clock import WallClock
 from foundation_lab.units.values import PER_SECOND, SECONDS, SHARE, TEXT, TIME, Formatter
 
 CARD = Card(
@@ -72,8 +72,8 @@ def test_values_get_their_unit(unit, in_seconds, in_model_time):
     [(59, "-1 ms/s"), (60, "-60 ms/min"), (3600, "-3.6 s/h"), (86_400, "-86.4 s/day")],
 )
 def test_a_slope_suits_the_length_of_the_run(length, text):
-    assert Formatter(Clock(None, length)).slope(-0.001, SECONDS) == text
-    assert Formatter(Clock(None, length), in_model_time=True).slope(2, SECONDS) == "+2/unit"
+    assert Formatter(WallClock(None, length)).slope(-0.001, SECONDS) == text
+    assert Formatter(WallClock(None, length), in_model_time=True).slope(2, SECONDS) == "+2/unit"
 
 
 @pytest.mark.parametrize(

@@ -8,7 +8,7 @@ from bs4 import BeautifulSoup
 
 from foundation_lab.charts import palette
 from foundation_lab.charts.drawing.labels import short_labels
-from foundation_lab.charts.names import Names
+from foundation_lab.charts.names import NameStyles
 from foundation_lab.documents import excel, html, markdown, page, text
 from foundation_lab.documents.blocks import Context, KeyFigure, KeyFigures, Paragraph, Section
 from foundation_lab.documents.card import Card
@@ -18,7 +18,7 @@ from foundation_lab.units.values import SECONDS, SHARE, TEXT, Formatter, OpenFig
 from tests.documents.reading import sheets_of, tables_of_html
 
 WORSE = Change(1, 4, is_significant=True, tone="bad")
-NAMES = Names({"web": palette.BLUE}, streams=frozenset({"web", "jobs"}))
+NAMES = NameStyles({"web": palette.BLUE}, streams=frozenset({"web", "jobs"}))
 
 
 def card(mark, names=NAMES):
@@ -78,7 +78,7 @@ def test_the_method_precedes_the_appendix_which_keeps_only_its_own():
 
 
 def test_an_authors_result_stays_whole_and_its_colours_end_with_it():
-    other = card("b", Names({"web": palette.PINK}))
+    other = card("b", NameStyles({"web": palette.PINK}))
     blocks = [*card("a").opening(), Section("", other.blocks(), is_authors=True), card("a").table]
     output = FORMATS["page"](blocks)
     assert parts_of(output)[4:-1] == parts_of(FORMATS["page"](other.blocks()))
@@ -95,7 +95,7 @@ def test_the_first_four_figures_are_shown_with_harm_first():
 def test_the_parts_of_figures_and_contexts_stay_text():
     name = "<i>\x1b[31m"
     blocks = [
-        Context(name, [name], Names({name: palette.BLUE}, {name: f"…{name}"})),
+        Context(name, [name], NameStyles({name: palette.BLUE}, {name: f"…{name}"})),
         KeyFigures([KeyFigure(f"`{name}` {name}", f"1 {name}", name, "bad", name)]),
         Table.of({name: TEXT}, [[name]], title=name, subtitle=name),
     ]
@@ -156,7 +156,7 @@ def test_long_names_get_short_labels_that_differ_and_stay_whole_in_sentences(nam
     labels = short_labels(names)
     assert len(set(labels.values())) == len(names)
     assert max(map(len, labels.values())) <= 24
-    blocks = [Context("", [], Names(labels=labels)), Paragraph([f"`{names[0]}`"])]
+    blocks = [Context("", [], NameStyles(labels=labels)), Paragraph([f"`{names[0]}`"])]
     assert BeautifulSoup(html.for_page(blocks).html, "html.parser").code.text == names[0]
 
 

@@ -8,7 +8,7 @@ from scipy import stats
 from foundation_lab.analytics.run_metrics.outcome import Outcome
 from foundation_lab.analytics.streams.account import Client
 from foundation_lab.analytics.streams.latency import Latency
-from foundation_lab.experiments.sweep.results import Results, Runs
+from foundation_lab.experiments.sweep.results import Results, SettingRuns
 
 
 def shifted(p_value, seed):
@@ -20,7 +20,7 @@ def shifted(p_value, seed):
 def results_of(*settings, chosen=()):
     """Return results from a list of outcomes for each setting."""
     runs = [
-        Runs(
+        SettingRuns(
             {"n": n},
             SimpleNamespace(takes_seed=True),
             list(range(len(outcomes))),

@@ -9,7 +9,7 @@ import pytest
 from foundation_lab import formats, lab
 from foundation_lab.alerting import AlertRule, assess, backtest_series
 from foundation_lab.investigation.search.episodes import Episode
-from foundation_lab.investigation.search.incidents import Change
+from foundation_lab.investigation.search.incidents import EpisodeGroup
 from foundation_lab.investigation.search.signals import LATENCY, SILENCE
 from foundation_lab.investigation.timeline import describe_symptom
 from foundation_lab.telemetry.metrics import Series
@@ -115,7 +115,7 @@ def test_slightly_more_traffic_after_a_gap_is_no_burst():
 
 def test_burst_in_a_sample_is_scaled_up():
     gap = Episode(SILENCE, None, "", 0, 6, 60, 1.0, 0.0, 2.0, 9.0, burst=50)
-    symptom = describe_symptom(Change(0, 6, (gap,)), weight=10)
+    symptom = describe_symptom(EpisodeGroup(0, 6, (gap,)), weight=10)
     assert "about 600 were due; 500 more than usual" in symptom
 
 
@@ -251,8 +251,8 @@ def test_slowness_that_most_routes_have_from_the_start_was_there_before():
         return Episode(LATENCY, "web", route, start, 11 * HOUR, *figures, is_at_start=not start)
 
     late, early = episode("", 3 * HOUR), [episode(route, 0) for route in ("/a", "/b")]
-    assert Change(late.start, late.end, (late, *early)).is_at_start
-    assert not Change(late.start, late.end, (late, early[0])).is_at_start
+    assert EpisodeGroup(late.start, late.end, (late, *early)).is_at_start
+    assert not EpisodeGroup(late.start, late.end, (late, early[0])).is_at_start
 
 
 def test_night_after_a_weekend_is_no_silence(tmp_path):

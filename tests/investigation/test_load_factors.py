@@ -1,9 +1,9 @@
-"""The factors and sentences of `Load`, for requests that are all alike on each side."""
+"""The factors and sentences of `VisitLoad`, for requests that are all alike on each side."""
 
 import polars as pl
 import pytest
 
-from foundation_lab.investigation.load import Load
+from foundation_lab.investigation.load import VisitLoad
 
 COLUMNS = "row visit service callee kind duration is_answer outcome inbound request start"
 DB, CACHE = ("db", 0.125), ("redis", 0.0)
@@ -32,7 +32,7 @@ def load(before, during, *, count=8, gap=1.0, own=0.125, **of_calls):
         frames.append(frame.with_columns(is_during=is_during))
     caller = pl.when("is_answer").then("request")
     calls = pl.concat(frames).with_columns(route=pl.lit("get"), caller_visit=caller, **of_calls)
-    return Load(calls, {"web": set(calls["callee"].drop_nulls())})
+    return VisitLoad(calls, {"web": set(calls["callee"].drop_nulls())})
 
 
 def test_slower_callee_raises_the_time_of_a_worker():

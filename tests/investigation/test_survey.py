@@ -108,7 +108,7 @@ def test_a_report_whose_requests_do_not_fit_is_that_of_a_sample(monkeypatch):
 def test_learn_takes_a_time_without_an_incident(monkeypatch):
     monkeypatch.setattr(model, "MAX_SPANS", 4_000)
     recording = shop((0, 300), (1_200, 4_800))
-    start, end = survey.Survey(recording).busiest_normal_time(4_000)
+    start, end = survey.SeriesSurvey(recording).busiest_normal_time(4_000)
     assert start >= 4_800
     assert end - start == pytest.approx(1_000, abs=60)
     learned = lab.learn(recording)

@@ -9,7 +9,7 @@ import pytest
 from foundation_lab.analytics.analyses.trends.latency_drift import Drift
 from foundation_lab.investigation import timeline
 from foundation_lab.investigation.search import signals
-from foundation_lab.investigation.search.incidents import Change
+from foundation_lab.investigation.search.incidents import EpisodeGroup
 from foundation_lab.investigation.search.signals import FAILURES, OWN_TIME, SILENCE
 from tests.investigation.search.made import episode, series, table
 
@@ -18,7 +18,7 @@ SLOWER = "requests took 2.0 times as long"
 
 
 def change(*episodes, weight=2, kind="incident", start=10):
-    return Change(start, start + 4, episodes or (episode(factor=2),), weight, kind)
+    return EpisodeGroup(start, start + 4, episodes or (episode(factor=2),), weight, kind)
 
 
 def test_row_of_an_incident_counts_the_requests_that_a_sample_stands_for():
@@ -149,5 +149,5 @@ def test_steady_rise_is_listed_unless_a_change_explains_it():
 def test_routes_do_not_split_a_finding_whose_cause_also_slowed_all_requests(
     routes, cause, expected
 ):
-    incidents = [Change(0, 1, (episode(name=each),)) for each in routes]
+    incidents = [EpisodeGroup(0, 1, (episode(name=each),)) for each in routes]
     assert timeline.number_findings(incidents, [{"service": cause}] * len(routes)) == expected

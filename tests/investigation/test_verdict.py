@@ -12,10 +12,10 @@ from foundation_lab.investigation.investigation import (
 )
 from foundation_lab.investigation.period import Period
 from foundation_lab.investigation.result import SERVICES
-from foundation_lab.investigation.search.incidents import Change
+from foundation_lab.investigation.search.incidents import EpisodeGroup
 from foundation_lab.investigation.search.signals import OWN_TIME
 from foundation_lab.investigation.sources.freezes import Freeze
-from foundation_lab.investigation.verdict import Verdict, reach_verdict, with_sole_cause
+from foundation_lab.investigation.verdict import JudgedPeriod, reach_verdict, with_sole_cause
 from foundation_lab.telemetry import events as e
 from tests.investigation.search.made import episode
 from tests.reporting.worlds import play
@@ -130,10 +130,10 @@ def test_second_cause_is_explained_on_its_own_if_it_is_large_and_nearer(
 ):
     main = episode(OWN_TIME, 0, 400, rise=4)
     second = episode(OWN_TIME, start, length, rise=rise, service="db")
-    incident, earlier = Change(0, 700, (main, second)), Change(-90, -10, (episode(),))
-    harmless = Change(time, time, (episode(),), kind="mix")
+    incident, earlier = EpisodeGroup(0, 700, (main, second)), EpisodeGroup(-90, -10, (episode(),))
+    harmless = EpisodeGroup(time, time, (episode(),), kind="mix")
     found = _find_nearest([harmless, earlier, incident], Period(-50, 900), time)
-    assert found == (Change(start, start + length, (second,)) if is_apart else incident)
+    assert found == (EpisodeGroup(start, start + length, (second,)) if is_apart else incident)
     assert _find_nearest([harmless, earlier], Period(0, 900), time) is None
 
 
@@ -159,7 +159,7 @@ def test_a_sole_cause_comes_first_and_has_all_the_blame():
 def test_a_freeze_replaces_the_clues_of_traces_and_keeps_the_others():
     slow, logged = Clue("db", "traces", 9, "slow"), Clue("db", "logs", 9, "logged")
     is_clear, services = False, pl.DataFrame(schema=SERVICES)
-    frozen = Verdict(Period(0, 9), "db", is_clear, services, [slow, logged]).with_freeze(
+    frozen = JudgedPeriod(Period(0, 9), "db", is_clear, services, [slow, logged]).with_freeze(
         Freeze("api", "it froze")
     )
     assert (frozen.clues[1:], frozen.is_confirmed) == ([logged], True)

@@ -7,7 +7,7 @@ import pytest
 
 from foundation_lab.learning import assessment
 from foundation_lab.learning.assessment import Tolerance, assess_services, find_misfit, measure_fit
-from foundation_lab.learning.limits.workers import Workers
+from foundation_lab.learning.limits.workers import InferredWorkers
 
 SECOND = 10**9
 
@@ -132,7 +132,7 @@ def services(sample_rate=1, **given):
     )
 
 
-ONE = Workers(1, 1, "observed")
+ONE = InferredWorkers(1, 1, "observed")
 
 
 def test_service_decides_by_its_utilisation_or_its_share_of_the_work():
@@ -156,9 +156,9 @@ def test_service_with_the_most_work_decides_even_with_a_small_share():
 @pytest.mark.parametrize(
     ("workers", "at_least"),
     [
-        (Workers(2, 1, "estimated", replicas=2), 2),
-        (Workers(None, 1, "unknown"), 3),
-        (Workers(None, 5, "unknown"), 5),
+        (InferredWorkers(2, 1, "estimated", replicas=2), 2),
+        (InferredWorkers(None, 1, "unknown"), 3),
+        (InferredWorkers(None, 5, "unknown"), 5),
     ],
 )
 def test_utilisation_is_that_of_the_busiest_tenth_with_the_hidden_traces(workers, at_least):

@@ -10,7 +10,7 @@ from foundation_lab.learning.cautions import (
 )
 from foundation_lab.learning.limits.providers import Provider
 from foundation_lab.learning.limits.search import Quality
-from foundation_lab.learning.limits.workers import Workers
+from foundation_lab.learning.limits.workers import InferredWorkers
 from foundation_lab.learning.system import System
 from tests.learning.by_hand import request, traces
 
@@ -94,7 +94,7 @@ def test_unknown_slots_are_named_with_the_key_that_sets_them(models, limit, scop
 def test_caution_on_contention_says_how_the_model_treats_it(number, treatment):
     found = system([request(0, 10, "small.chat")], providers=[Provider("acme", ["small"], 1, 0)])
     (slots,) = found.slots["acme"]
-    queueing = slots.queueing._replace(workers=Workers(number, 1, "estimated"))
+    queueing = slots.queueing._replace(workers=InferredWorkers(number, 1, "estimated"))
     found.slots["acme"] = [slots._replace(queueing=queueing, is_contended=True)]
     assert treatment in collect_cautions(found, [])[0]["text"]
 

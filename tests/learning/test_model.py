@@ -9,7 +9,7 @@ import pytest
 from bs4 import BeautifulSoup
 
 from foundation_lab.learning import Model, model as models
-from foundation_lab.recording.traces.requests import Table
+from foundation_lab.recording.traces.requests import RequestTable
 from foundation_lab.scenario.yaml.document import read_yaml
 from tests.learning.by_hand import request, rows, sequence, traces
 from tests.learning.limits.queued import bursts, with_waits
@@ -20,7 +20,7 @@ def learn(monkeypatch):
     """Return a function that learns from requests instead of a recording."""
 
     def model(*roots, form="exact", sample_rate=1, files=(), originals=(), notes=()):
-        found = Table(rows(traces(*roots)), dict(originals), list(notes))
+        found = RequestTable(rows(traces(*roots)), dict(originals), list(notes))
         monkeypatch.setattr(models, "table_of", lambda _: found)
         monkeypatch.setattr(models, "find_providers", lambda _, rows: (rows, []))
         monkeypatch.setattr(models, "refuse_batches", lambda _: None)

@@ -9,7 +9,7 @@ import pytest
 from foundation_lab import lab
 from foundation_lab.learning import Model, model as models
 from foundation_lab.learning.periods import choose_sample
-from foundation_lab.recording.traces.requests import Table
+from foundation_lab.recording.traces.requests import RequestTable
 from foundation_lab.scenario.yaml.document import read_yaml
 from tests.learning.by_hand import MS, first_come_first_served, random_queue, request, rows, traces
 
@@ -31,7 +31,7 @@ def learn(monkeypatch):
     recording = lab.run("first_run", until=0.01)
 
     def model(*roots, form="exact", most=1000):
-        table = Table(rows(traces(*roots)), {}, [])
+        table = RequestTable(rows(traces(*roots)), {}, [])
         monkeypatch.setattr(models, "table_of", lambda _: table)
         return Model(recording, form, None, most)
 

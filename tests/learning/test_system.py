@@ -7,7 +7,7 @@ import pytest
 from foundation_lab.learning import assessment
 from foundation_lab.learning.assessment import assess_services, measure_fit
 from foundation_lab.learning.limits.search import Quality
-from foundation_lab.learning.limits.workers import Workers
+from foundation_lab.learning.limits.workers import InferredWorkers
 from foundation_lab.learning.system import System
 from tests.learning.by_hand import MS, request, sequence, snapshot, traces
 from tests.learning.limits.queued import behind_a_queue, bursts, with_waits
@@ -46,10 +46,10 @@ def test_wait_before_a_span_becomes_part_of_the_request():
 @pytest.mark.parametrize(
     ("options", "workers"),
     [
-        ({}, Workers(1, 1, "observed")),
-        ({"is_coarse": True}, Workers(None, 1, "unknown")),
-        ({"is_coarse": True, "sample_rate": 0.5}, Workers(None, 1, "unknown")),
-        ({"sample_rate": 0.5}, Workers(None, 1, "unknown")),
+        ({}, InferredWorkers(1, 1, "observed")),
+        ({"is_coarse": True}, InferredWorkers(None, 1, "unknown")),
+        ({"is_coarse": True, "sample_rate": 0.5}, InferredWorkers(None, 1, "unknown")),
+        ({"sample_rate": 0.5}, InferredWorkers(None, 1, "unknown")),
     ],
 )
 def test_coarse_and_sampled_traces_have_their_own_methods(options, workers):
@@ -183,7 +183,7 @@ def assessed(*roots, workers=(), sample_rate=1):
 @pytest.mark.parametrize(("sample_rate", "utilisation"), [(1, 0.1), (0.25, 0.4)])
 def test_utilisation_is_that_of_the_busiest_tenth_for_all_traces(sample_rate, utilisation):
     requests = request(0, 100), request(2000, 3400, begin=2800), request(3700, 4100)
-    workers = {"api": Workers(7, 2, "estimated")}
+    workers = {"api": InferredWorkers(7, 2, "estimated")}
     api = assessed(*requests, workers=workers, sample_rate=sample_rate)["api"]
     assert (api["workers"], api["at_least"], api["basis"]) == (7, 7, "estimated")
     assert api["utilisation"] == pytest.approx(utilisation)
@@ -192,7 +192,7 @@ def test_utilisation_is_that_of_the_busiest_tenth_for_all_traces(sample_rate, ut
 @pytest.mark.parametrize(("least", "at_least"), [(1, 3), (5, 5)])
 def test_unknown_workers_are_at_least_those_that_were_busy(least, at_least):
     requests = [request(20_000, 20_750, "db.get") for _ in range(3)]  # its clock is ahead
-    workers = {"db": Workers(None, least, "unknown")}
+    workers = {"db": InferredWorkers(None, least, "unknown")}
     db = assessed(request(0, 1, "api.get", *requests), workers=workers)["db"]
     assert (db["workers"], db["at_least"]) == (None, at_least)
     assert db["utilisation"] == pytest.approx(2.25 / at_least)
@@ -200,7 +200,7 @@ def test_unknown_workers_are_at_least_those_that_were_busy(least, at_least):
 
 def test_services_decide_by_their_share_of_the_work_or_their_utilisation():
     works = {"most": 4710, "fifth": 2000, "less": 1990, "busy": 540, "calm": 530, "rest": 230}
-    workers = {name: Workers(10, 10, "observed") for name in ("most", "fifth", "less")}
+    workers = {name: InferredWorkers(10, 10, "observed") for name in ("most", "fifth", "less")}
     found = assessed(*(request(0, end, f"{n}.get") for n, end in works.items()), workers=workers)
     assert [name for name, row in found.items() if row["decides"]] == ["busy", "most", "fifth"]
     assert list(found)[:5] == ["busy", "most", "fifth", "calm", "rest"]

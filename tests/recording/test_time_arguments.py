@@ -8,9 +8,9 @@ import pytest
 from foundation_lab import alerting, analytics, formats, lab
 from foundation_lab.errors import InvalidFile
 from foundation_lab.formats.servers import period as server_period
-from foundation_lab.formats.servers.period import Period
+from foundation_lab.formats.servers.period import QueryPeriod
 from foundation_lab.reporting.sequence_diagram import mermaid
-from foundation_lab.units.clock import Clock, latest
+from foundation_lab.units.clock import WallClock, latest
 
 NOON = datetime(2026, 3, 2, 12, tzinfo=UTC)
 DATES = [
@@ -82,7 +82,7 @@ def test_an_export_begins_at_every_form_of_a_date(recording, tmp_path, moment):
 @pytest.mark.parametrize("start", [None, "2026-03-02T23:50:00+05:30", NOON])
 @pytest.mark.parametrize(("length", "seconds"), [(30, 12.5), (3000, 1200), (3e5, 123_456)])
 def test_a_clock_reads_what_it_prints(start, length, seconds):
-    clock = Clock.of(start, length)
+    clock = WallClock.of(start, length)
     for text in clock.period(seconds, seconds).split(" to "):
         assert clock.seconds(text) == seconds
 
@@ -127,7 +127,7 @@ def test_files_without_dates_have_no_time_of_day(tmp_path):
 def test_for_a_server_a_time_of_day_is_the_latest_one(monkeypatch, start, end, minutes):
     monkeypatch.setattr(server_period, "now", NOON.timestamp)
     expected = tuple((NOON.timestamp() + 60 * each) * 1000 for each in minutes)
-    assert Period.of(None, start, end) == expected
+    assert QueryPeriod.of(None, start, end) == expected
 
 
 @pytest.mark.parametrize("text", ["now-", "now-soon", "now-1e90y", "noon", "25:00", "5m"])

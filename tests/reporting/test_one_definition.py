@@ -17,7 +17,7 @@ from foundation_lab import (
 )
 from foundation_lab.reporting import charts, views
 from foundation_lab.reporting.views.activity import activity
-from foundation_lab.reporting.views.windows import Windows
+from foundation_lab.reporting.views.windows import ViewWindows
 
 END, WINDOW = 60, 10
 IS_OK = pl.col("outcome") == "ok"
@@ -89,7 +89,7 @@ def test_steady_state_takes_the_latencies():
 
 
 def test_a_client_in_the_playback_has_the_error_rate_of_its_stream():
-    windows = Windows(run().horizon, run().clock, END // WINDOW)
+    windows = ViewWindows(run().horizon, run().clock, END // WINDOW)
     services = activity(run(), run().calls, windows).services
     web = next(service for service in services if service.name == "web")
     assert web.calls.errors.tolist() == expected(1 - IS_OK.mean())

@@ -10,7 +10,7 @@ from hypothesis import given, strategies as st
 
 from foundation_lab.errors import BackendError, ServiceDown, ServiceError
 from foundation_lab.services import Backend, Cache, Timeout
-from foundation_lab.services.cache import Load
+from foundation_lab.services.cache import PendingLoad
 from foundation_lab.simulation.engine import Simulation
 from tests.sizes import examples
 
@@ -429,7 +429,7 @@ def test_invariants_detect_too_many_keys_or_loads() -> None:
 def test_invariants_detect_a_load_whose_process_has_ended() -> None:
     sim = Simulation(seed=25)
     cache = Cache(sim, "prices", ttl=10)
-    cache._loads = {"k": [Load(sim.process(nothing()))]}
+    cache._loads = {"k": [PendingLoad(sim.process(nothing()))]}
     assert cache.violations() == []
     sim.run()
     assert cache.violations() == ["the load of key 'k' belongs to a process that has ended"]

@@ -25,7 +25,7 @@ from tests.faults.faulty import ask, endings
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from foundation_lab.services.rate_limiter.limits import Limit
+    from foundation_lab.services.rate_limiter.limits import KeyLimit
 
 SEED = 74
 
@@ -131,7 +131,7 @@ def test_token_bucket_does_not_refill_until_a_clock_set_back_catches_up() -> Non
     assert caller.value == ("ok", 5.5)  # a second after the clock shows 0.5 again
 
 
-LIMITS: list[Callable[[], Limit]] = [
+LIMITS: list[Callable[[], KeyLimit]] = [
     lambda: TokenBucket(rate=2, capacity=2),
     lambda: LeakyBucket(limit=2, period=1),
     lambda: FixedWindow(limit=2, window=1),

@@ -15,7 +15,7 @@ from foundation_lab import formats
 from foundation_lab.errors import InvalidFile
 from foundation_lab.tables import files
 from foundation_lab.tables.files import read_parts, read_table
-from foundation_lab.tables.limits import Limit
+from foundation_lab.tables.limits import ContentLimit
 from tests.tables.files import refusal, written
 
 if TYPE_CHECKING:
@@ -45,7 +45,7 @@ def test_endless_line_is_refused(tmp_path: Path) -> None:
 
 
 def test_limit_grows_with_the_file(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(files, "BYTES", Limit("bytes", 100, 10))
+    monkeypatch.setattr(files, "BYTES", ContentLimit("bytes", 100, 10))
     varied = "\n".join(map(str, ["time", *range(1000)])).encode()
     assert read_table(written(tmp_path, packed(varied, "gzip")), ["time"]).frame.height == 1000
     path = written(tmp_path, packed(b"0" * len(varied), "gzip"))

@@ -15,7 +15,7 @@ import simpy
 
 from foundation_lab import lab
 from foundation_lab.errors import RunInterrupted, SimulationFailed, ignoring_warnings
-from foundation_lab.experiments.harness.run_cache.inputs import Watch
+from foundation_lab.experiments.harness.run_cache.inputs import InputWatch
 from foundation_lab.simulation.parallel_runs import pausing, turns
 from tests.platforms import needs
 from tests.threads.programs import (
@@ -80,7 +80,7 @@ def test_scripts_keep_their_arguments_and_neighbours(tmp_path, monkeypatch):
 
 def test_cached_experiments_see_their_own_inputs():
     def experiment(seed, midway):
-        with (watch := Watch()).run():
+        with (watch := InputWatch()).run():
             midway()
             os.environ.get(f"SETTING_{seed}")
         return [each.name for each in watch.inputs]

@@ -8,9 +8,9 @@ import pytest
 from foundation_lab import Backend, Once, Outage, Periodic, Simulation, analytics, inject
 from foundation_lab.errors import UnknownName
 from foundation_lab.reporting import charts
-from foundation_lab.units.clock import Clock
+from foundation_lab.units.clock import WallClock
 
-NIGHT = Clock.of("2026-03-02T23:00:00+01:00", 7200)
+NIGHT = WallClock.of("2026-03-02T23:00:00+01:00", 7200)
 
 
 @pytest.mark.parametrize(
@@ -35,8 +35,8 @@ def test_times_become_seconds(moment, seconds):
     ("clock", "moment", "text"),
     [
         (NIGHT, "25:00", "is not a valid time"),
-        (Clock(), "12:05", "requires a wall-clock start"),
-        (Clock.of("2026-03-02", 200_000), "12:05", "Add the date, as in '2026-03-02 12:05:00'"),
+        (WallClock(), "12:05", "requires a wall-clock start"),
+        (WallClock.of("2026-03-02", 200_000), "12:05", "Add the date, as in '2026-03-02 12:05:00'"),
     ],
 )
 def test_unclear_times_are_refused(clock, moment, text):
@@ -55,8 +55,8 @@ def test_dates_are_selected_by_clock_times():
 
 def test_text_is_as_exact_as_the_length_of_the_run_needs():
     assert NIGHT.text(3599.7) == "2026-03-03 00:00:00"
-    assert Clock.of("2026-03-02", 2).text(1.25) == "00:00:01.250"
-    assert Clock().period(1.5, 1200.2) == "1.5 s to 1,200 s"
+    assert WallClock.of("2026-03-02", 2).text(1.25) == "00:00:01.250"
+    assert WallClock().period(1.5, 1200.2) == "1.5 s to 1,200 s"
 
 
 @pytest.mark.parametrize(

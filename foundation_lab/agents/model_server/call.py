@@ -12,7 +12,7 @@ from urllib.parse import unquote
 from foundation_lab.agents.model_server.answers import INVALID, ModelAnswer, ModelError, json_text
 from foundation_lab.agents.model_server.anthropic_messages import anthropic_error
 from foundation_lab.agents.model_server.callers import HEADER, caller_in
-from foundation_lab.agents.model_server.question import Json, Question, Refusal, text_of
+from foundation_lab.agents.model_server.question import HttpRefusal, Json, Question, text_of
 from foundation_lab.agents.model_server.routes import body_of, is_anthropic, looked_up, question_of
 from foundation_lab.agents.network.message import described
 from foundation_lab.telemetry import events
@@ -68,7 +68,7 @@ class ModelCall:
         running.cause = self._task.cause
         try:
             await self._respond()
-        except Refusal as refusal:
+        except HttpRefusal as refusal:
             self._refuse(refusal.error, {})
         except Exception as error:  # a bug in the script: it ends the run, not only this call
             text = f"The script of the model failed: {type(error).__name__}: {message_of(error)}"
@@ -108,13 +108,13 @@ class ModelCall:
             self._prompt_tokens = tokens
             await self._sim.timeout(server.time_to_first_token())
         if error is not None:
-            raise Refusal(error)
+            raise HttpRefusal(error)
 
     def _answer(self, question: Question) -> ModelAnswer:
         """Return the script's answer up to a stop sequence, a truncation or the limit of tokens."""
         answer = self._server.answer_to(question.messages)
         if isinstance(answer, ModelError):
-            raise Refusal(answer)
+            raise HttpRefusal(answer)
         answer = answer.stopped_at(question.stop)
         tokens = answer.tokens
         most = tokens if question.limit is None else question.limit

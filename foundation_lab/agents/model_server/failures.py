@@ -19,7 +19,7 @@ TEMPORARY: Final = (HTTPStatus.TOO_MANY_REQUESTS, HTTPStatus.SERVICE_UNAVAILABLE
 """The errors that have the header ``retry-after``; 529 is Anthropic's status for overload."""
 
 
-class Failures:
+class FailureDraws:
     """Draws the failures of requests; each kind has a random stream of its own.
 
     `rates` has the probability of each kind other than `errors`; see `ModelServer`.

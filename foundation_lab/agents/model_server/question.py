@@ -66,21 +66,21 @@ class Question(ABC):
         """Store a complete response for later requests."""
 
 
-class Refusal(Exception):
+class HttpRefusal(Exception):
     """Ends a call with an HTTP error; it never leaves the server."""
 
     def __init__(self, error: ModelError) -> None:
         self.error = error
 
 
-def invalid(text: str, param: str | None = None, code: str = INVALID) -> Refusal:
+def invalid(text: str, param: str | None = None, code: str = INVALID) -> HttpRefusal:
     """Return an error 400 about the parameter `param`."""
-    return Refusal(ModelError(HTTPStatus.BAD_REQUEST, text, code, param=param))
+    return HttpRefusal(ModelError(HTTPStatus.BAD_REQUEST, text, code, param=param))
 
 
-def not_found(text: str, code: str = INVALID, param: str | None = None) -> Refusal:
+def not_found(text: str, code: str = INVALID, param: str | None = None) -> HttpRefusal:
     """Return an error 404."""
-    return Refusal(ModelError(HTTPStatus.NOT_FOUND, text, code, param=param))
+    return HttpRefusal(ModelError(HTTPStatus.NOT_FOUND, text, code, param=param))
 
 
 def objects(value: Any, name: str) -> list[Json]:

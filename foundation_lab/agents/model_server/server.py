@@ -15,7 +15,7 @@ from foundation_lab._shell_hints.installation import missing
 from foundation_lab.agents.model_server.answers import Answer, ModelAnswer, ModelError
 from foundation_lab.agents.model_server.call import ModelCall
 from foundation_lab.agents.model_server.callers import CALLER, HEADER, Attempts
-from foundation_lab.agents.model_server.failures import Failures
+from foundation_lab.agents.model_server.failures import FailureDraws
 from foundation_lab.agents.model_server.quotas import Quotas
 from foundation_lab.agents.model_server.storage import Storage
 from foundation_lab.distributions.distribution import as_distribution
@@ -151,7 +151,7 @@ class ModelServer:
             )
         self.models = tuple(models)
         self.slow_first_token = as_distribution(slow_first_token, "slow_first_token")
-        self.failures = Failures(
+        self.failures = FailureDraws(
             sim,
             name,
             {} if errors is None else errors,

@@ -31,7 +31,7 @@ _NOT_STORED: Final = (
 
 
 class Storage:
-    """What a model keeps between requests. Methods raise `Refusal` for unknown ids."""
+    """What a model keeps between requests. Methods raise `HttpRefusal` for unknown ids."""
 
     def __init__(self) -> None:
         self._responses: dict[str, tuple[Json, list[Json]]] = {}

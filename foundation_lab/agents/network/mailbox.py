@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, Never
 import msgspec
 
 from foundation_lab.agents.network.participant import Participant
-from foundation_lab.agents.network.requests import Request
+from foundation_lab.agents.network.requests import OpenRequest
 from foundation_lab.errors import TimedOut
 from foundation_lab.simulation.arguments import length
 from foundation_lab.simulation.calls.invocation import error_name
@@ -160,7 +160,7 @@ class Mailbox(Participant):
         Without a `timeout`, a lost message leaves the request waiting forever. ``sim.run_async``
         reports this as a `DeadlockError`, but ``sim.run(until=60)`` does not.
         """
-        request = Request(
+        request = OpenRequest(
             self.network, self.name, to, type, body, timeout=timeout, tries=tries, session=session
         )
         return self._request(self._adopt(), request)
@@ -292,7 +292,7 @@ class Mailbox(Participant):
             )
         return message
 
-    async def _request(self, caller: Any, request: Request) -> Message:
+    async def _request(self, caller: Any, request: OpenRequest) -> Message:
         self._require_running()
         with request:
             while request.send():

@@ -120,7 +120,7 @@ class Notice(NamedTuple):
     reason: str = FIRST_NOTIFICATION
 
 
-class Group:
+class AlertGroup:
     """Decides when and about what the notifiers of a group are notified.
 
     Its `name` is empty for a single alert that is notified at once.

@@ -1,9 +1,9 @@
 """Routing of alerts to notifiers.
 
 The router is a pure state machine from transitions and time to deliveries, so a running simulation
-and a backtest send the same notifications. It decides which groups an alert belongs to; `Group`
-decides when a group notifies. An alert that is notified at once is a group of its own: each of its
-notifiers receives one notification when it fires and one when it is resolved.
+and a backtest send the same notifications. It decides which groups an alert belongs to;
+`AlertGroup` decides when a group notifies. An alert that is notified at once is a group of its own:
+each of its notifiers receives one notification when it fires and one when it is resolved.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from dataclasses import dataclass, field, replace
 from heapq import heappop, heappush
 from typing import TYPE_CHECKING
 
-from foundation_lab.alerting.notifying.groups import NEVER, Group, Member, Muting
+from foundation_lab.alerting.notifying.groups import NEVER, AlertGroup, Member, Muting
 from foundation_lab.alerting.notifying.recipients import Recipients, unix_time
 from foundation_lab.alerting.notifying.routes import (
     ALL_LABELS,
@@ -224,7 +224,7 @@ class Router:
             name = "" if policy.group_by is None else f"{policy.path}:{key[1]}"
             self._opened += 1
             self._groups[key] = _Scheduled(
-                Group(name, policy, self._muting), self._opened, key, labels
+                AlertGroup(name, policy, self._muting), self._opened, key, labels
             )
         return self._groups[key]
 
@@ -263,7 +263,7 @@ class Router:
 class _Scheduled:
     """A group with the deadline under which it stands in the heap."""
 
-    group: Group
+    group: AlertGroup
     number: int
     key: tuple[int | str, str]
     labels: Labels

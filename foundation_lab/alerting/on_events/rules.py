@@ -27,7 +27,7 @@ from foundation_lab.alerting.on_events.observation import (
     tests_of,
 )
 from foundation_lab.telemetry.pattern import StoredName, declared_class, dotted, name_matcher
-from foundation_lab.telemetry.shared_names import Reader, filtered_fields
+from foundation_lab.telemetry.shared_names import EventReader, filtered_fields
 from foundation_lab.telemetry.unmatched import Selection
 from foundation_lab.units.quantities import (
     PositiveSeconds,
@@ -351,13 +351,15 @@ def selections_of(rule: ThresholdRule | PatternRule) -> list[Selection]:
     return [selection(rule.event, [*rule.where]), *ends]
 
 
-def readers_of(rule: ThresholdRule | PatternRule) -> list[Reader]:
+def readers_of(rule: ThresholdRule | PatternRule) -> list[EventReader]:
     """Return a rule's patterns, each with the fields that an event needs in order to count."""
     title, fields = f"Rule {rule.name!r}", filtered_fields(rule.where)
     if isinstance(rule, ThresholdRule):
-        return [Reader(title, rule.event, (*fields, *filter(None, [rule.measurement])))]
-    ends = [Reader(title, end, filtered_fields(rule.resolve_where)) for end in rule.patterns[1:]]
-    return [Reader(title, rule.event, fields), *ends]
+        return [EventReader(title, rule.event, (*fields, *filter(None, [rule.measurement])))]
+    ends = [
+        EventReader(title, end, filtered_fields(rule.resolve_where)) for end in rule.patterns[1:]
+    ]
+    return [EventReader(title, rule.event, fields), *ends]
 
 
 def check_against_classes(rule: ThresholdRule | PatternRule, *, in_scenario: bool = False) -> None:

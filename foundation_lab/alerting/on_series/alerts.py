@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from foundation_lab.alerting.promql.blocks import Flags, Floats, Integers
     from foundation_lab.alerting.promql.labels import Labels
     from foundation_lab.alerting.promql.vectors import Fail
-    from foundation_lab.alerting.templates.printing import Sample
+    from foundation_lab.alerting.templates.printing import QuerySample
 
 
 class Active(NamedTuple):
@@ -115,7 +115,7 @@ class SeriesAlerts:
         """Return whether an annotation may read a metric."""
         return self.queries and any(metric in text for text in self.rule.annotations.values())
 
-    def answer_queries(self, query: Callable[[int, str], list[Sample]]) -> None:
+    def answer_queries(self, query: Callable[[int, str], list[QuerySample]]) -> None:
         """Fill in the annotations of the latest changes, once all rules have written their series.
 
         `query` evaluates PromQL at a time in milliseconds.

@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from foundation_lab.alerting.promql.blocks import Integers
     from foundation_lab.alerting.promql.evaluation import Result
     from foundation_lab.alerting.promql.labels import Labels
-    from foundation_lab.alerting.promql.store import Store
+    from foundation_lab.alerting.promql.store import SampleStore
     from foundation_lab.telemetry.promql.expression import Expression
 
 
@@ -38,7 +38,7 @@ Confirmations: TypeAlias = "Mapping[Expression, Confirmed]"
 """By condition."""
 
 
-def confirmed(condition: Expression, time: int, store: Store) -> Confirmed:
+def confirmed(condition: Expression, time: int, store: SampleStore) -> Confirmed:
     """Return the series that meet a condition at a time."""
     with np.errstate(all="ignore"):
         keys, _, present = Evaluation(store, np.array([time])).vector(condition)
@@ -52,7 +52,7 @@ class ConfirmingEvaluation(Evaluation):
         refuted_until: The latest time before which a result was left out, if one was.
     """
 
-    def __init__(self, store: Store, ticks: Integers, confirmations: Confirmations) -> None:
+    def __init__(self, store: SampleStore, ticks: Integers, confirmations: Confirmations) -> None:
         super().__init__(store, ticks)
         self.now = ticks
         self.refuted_until: int | None = None

@@ -18,7 +18,7 @@ import numpy as np
 from foundation_lab.alerting.on_series.estimates import ConfirmingEvaluation, confirmed
 from foundation_lab.alerting.on_series.missing_history import beginnings
 from foundation_lab.alerting.on_series.notes import notes_on, time_text
-from foundation_lab.alerting.on_series.plan import ALERTS, SINCE, Schedule, Step, planned
+from foundation_lab.alerting.on_series.plan import ALERTS, SINCE, GroupTicks, PlannedRule, planned
 from foundation_lab.alerting.on_series.rules import (
     EVERY,
     AlertRule,
@@ -32,9 +32,9 @@ from foundation_lab.alerting.promql.blocks import STALE, Piece
 from foundation_lab.alerting.promql.evaluation import Evaluation
 from foundation_lab.alerting.promql.labels import NAME, Keys, labels_of
 from foundation_lab.alerting.promql.parsing import parse
-from foundation_lab.alerting.promql.store import Store
+from foundation_lab.alerting.promql.store import SampleStore
 from foundation_lab.alerting.promql.vectors import Vector, merged
-from foundation_lab.alerting.templates.printing import Sample
+from foundation_lab.alerting.templates.printing import QuerySample
 from foundation_lab.telemetry.promql.expression import walk
 from foundation_lab.telemetry.promql.selector import (
     WHOLE_PAST,
@@ -43,7 +43,7 @@ from foundation_lab.telemetry.promql.selector import (
     Window,
     reach,
 )
-from foundation_lab.units.clock import Clock
+from foundation_lab.units.clock import WallClock
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
@@ -78,9 +78,9 @@ class RuleFailure:
     ticks: int
 
     def __str__(self) -> str:
-        return self.text(Clock())
+        return self.text(WallClock())
 
-    def text(self, clock: Clock) -> str:
+    def text(self, clock: WallClock) -> str:
         """Return the failure as a note, with the time on a clock."""
         when = f"{self.ticks} ticks from {time_text(clock, 1000 * self.first)} on"
         return f"rule {self.rule!r}: no result at {when}: {self.reason}"
@@ -123,14 +123,15 @@ class SeriesEvaluator:
         phases: Sequence[float] = (),
     ) -> None:
         usual = default_interval(every, prometheus) if interval is None else interval
-        steps: list[Step] = []
+        steps: list[PlannedRule] = []
         for group, phase in zip(
             series_rules(groups, every), chain(phases, repeat(0.0)), strict=False
         ):
             length = float(usual if group.interval is None else group.interval)
-            schedule = Schedule(round(1000 * length), round(1000 * phase))
+            schedule = GroupTicks(round(1000 * length), round(1000 * phase))
             steps += [
-                Step(n, rule, group, schedule) for n, rule in enumerate(group.rules, len(steps))
+                PlannedRule(n, rule, group, schedule)
+                for n, rule in enumerate(group.rules, len(steps))
             ]
         self._steps = steps
         _tell_apart([step.alerts for step in steps if step.alerts is not None])
@@ -147,7 +148,7 @@ class SeriesEvaluator:
         self._confirmations = confirmations or {}
         imported = begins is not None
         longest = WHOLE_PAST if self._querying else max([0.0, *reaches])
-        self._store = Store(
+        self._store = SampleStore(
             source,
             self.metrics,
             longest,
@@ -167,7 +168,7 @@ class SeriesEvaluator:
         alerts = (each for step in self._steps if step.alerts for each in step.alerts.open.values())
         return {each.alert_id: "pending" if each.firing_at is None else "firing" for each in alerts}
 
-    def notes(self, clock: Clock) -> tuple[str, ...]:
+    def notes(self, clock: WallClock) -> tuple[str, ...]:
         """Return, after `evaluate`, the notes on selectors without series, and the failures."""
         failures = (each.text(clock) for each in self.failures)
         return (*notes_on(self._steps, self._store, clock), *failures)
@@ -225,16 +226,16 @@ class SeriesEvaluator:
         due = [s for s, at in self._next.items() if at == end and s.interval > self._every]
         return self._block(dict.fromkeys(due, np.array([end - self._every])))
 
-    def _block(self, due: Mapping[Schedule, Integers]) -> list[Transition]:
+    def _block(self, due: Mapping[GroupTicks, Integers]) -> list[Transition]:
         """Evaluate all rules at the ticks that are given for their schedules."""
         found: dict[int, list[Transition]] = {}
-        evaluations: dict[tuple[Schedule, int], Evaluation] = {}
+        evaluations: dict[tuple[GroupTicks, int], Evaluation] = {}
         with np.errstate(all="ignore"):
             for steps, tick_by_tick in self._stages:
                 if not tick_by_tick:
                     self._run(steps, due, evaluations, found)
                     continue
-                ticks: dict[int, dict[Schedule, Integers]] = {}
+                ticks: dict[int, dict[GroupTicks, Integers]] = {}
                 for schedule in due.keys() & {step.schedule for step in steps}:
                     for tick in due[schedule].tolist():
                         ticks.setdefault(tick, {})[schedule] = np.array([tick])
@@ -249,9 +250,9 @@ class SeriesEvaluator:
 
     def _run(
         self,
-        steps: Iterable[Step],
-        due: Mapping[Schedule, Integers],
-        evaluations: dict[tuple[Schedule, int], Evaluation],
+        steps: Iterable[PlannedRule],
+        due: Mapping[GroupTicks, Integers],
+        evaluations: dict[tuple[GroupTicks, int], Evaluation],
         found: dict[int, list[Transition]],
     ) -> None:
         """Add the changes of rules to `found`; rules with the same ticks share an evaluation."""
@@ -268,7 +269,7 @@ class SeriesEvaluator:
         evaluation.now = ticks
         return evaluation
 
-    def _query(self, time: int, text: str) -> list[Sample]:
+    def _query(self, time: int, text: str) -> list[QuerySample]:
         """Return the result of the function ``query`` of templates."""
         evaluation = self._evaluation(np.array([time]))
         keys, values, present = evaluation.vector(parse(text))
@@ -277,9 +278,9 @@ class SeriesEvaluator:
         rows = sorted(np.flatnonzero(present[:, 0]).tolist(), key=keys.__getitem__)
         if order := re.match(r"\s*(?:(sort_desc|topk)|sort|bottomk)\b", text):
             rows.sort(key=lambda row: values[row, 0], reverse=bool(order[1]))
-        return [Sample(dict(keys[row]), float(values[row, 0])) for row in rows]
+        return [QuerySample(dict(keys[row]), float(values[row, 0])) for row in rows]
 
-    def _step(self, step: Step, evaluation: Evaluation) -> list[Transition]:
+    def _step(self, step: PlannedRule, evaluation: Evaluation) -> list[Transition]:
         """Evaluate one rule, write its series, and return the changes of its alerts."""
         ticks, alerts = evaluation.ticks, step.alerts
         vector = self._result(step, evaluation)
@@ -316,7 +317,7 @@ class SeriesEvaluator:
         self._write_alerts(step, ticks, active)
         return transitions
 
-    def _result(self, step: Step, evaluation: Evaluation) -> Vector:
+    def _result(self, step: PlannedRule, evaluation: Evaluation) -> Vector:
         """Return the series of a rule's expression; `evaluation` gets the failures."""
         evaluation.failures, evaluation.delays = {}, step.delays
         beginning = step.beginning
@@ -329,13 +330,13 @@ class SeriesEvaluator:
             beginning.refuted_until = max(own.refuted_until, beginning.refuted_until or 0)
         return vector
 
-    def _write_alerts(self, step: Step, ticks: Integers, active: Sequence[Active]) -> None:
+    def _write_alerts(self, step: PlannedRule, ticks: Integers, active: Sequence[Active]) -> None:
         if ALERTS in step.tables:
             self._write(step, ALERTS, ticks, _states(active, len(ticks)))
         if SINCE in step.tables:
             self._write(step, SINCE, ticks, _since(active, len(ticks), self._store.epoch))
 
-    def _write(self, step: Step, name: str, ticks: Integers, vector: Vector) -> None:
+    def _write(self, step: PlannedRule, name: str, ticks: Integers, vector: Vector) -> None:
         """Add series to the store, with a stale marker where a series ends."""
         before = step.written.get(name, set())
         table, now = step.tables[name], set()
@@ -386,7 +387,7 @@ def _tell_apart(rules: Sequence[SeriesAlerts]) -> None:
             known[own] += 1
 
 
-def _labelled(step: Step, vector: Vector, fail: Fail) -> Vector:
+def _labelled(step: PlannedRule, vector: Vector, fail: Fail) -> Vector:
     """Return the series with the labels of the rule."""
     if step.alerts is not None:
         return step.alerts.labelled(vector, fail)
@@ -395,7 +396,7 @@ def _labelled(step: Step, vector: Vector, fail: Fail) -> Vector:
     return merged(vector._replace(keys=keys), fail)
 
 
-def _shared(steps: Iterable[Step], written: set[str]) -> dict[int, int]:
+def _shared(steps: Iterable[PlannedRule], written: set[str]) -> dict[int, int]:
     """Return ids of equal expressions that can be calculated once for all rules."""
     equal: dict[Expression, list[int]] = {}
     for step in steps:

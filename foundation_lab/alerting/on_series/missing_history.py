@@ -9,7 +9,8 @@ only partly filled. The effect on an alert depends on the expression:
 - A mean, or a ratio of two rates, is an estimate from a shorter window. Its alerts get a note,
   unless the first filled window refutes them; see `estimates`.
 
-A `Doubt` is derived from the parts of the expression. It assumes that factors are not negative.
+An `UnsureStart` is derived from the parts of the expression. It assumes that factors are not
+negative.
 """
 
 from __future__ import annotations
@@ -32,9 +33,9 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Mapping, Sequence
 
     from foundation_lab.alerting.on_events.alert import Transition
-    from foundation_lab.alerting.on_series.plan import Step
+    from foundation_lab.alerting.on_series.plan import PlannedRule
     from foundation_lab.alerting.promql.blocks import Integers
-    from foundation_lab.alerting.promql.store import Store
+    from foundation_lab.alerting.promql.store import SampleStore
     from foundation_lab.alerting.promql.vectors import Vector
     from foundation_lab.telemetry.promql.expression import Expression
 
@@ -47,7 +48,7 @@ _GROWING: Final = (
 _OF_LAST_SAMPLES: Final = ("irate", "idelta", "last_over_time")
 
 
-class Doubt(NamedTuple):
+class UnsureStart(NamedTuple):
     """For how many milliseconds from the beginning of the data a result may be wrong.
 
     Attributes:
@@ -66,16 +67,18 @@ class Doubt(NamedTuple):
     estimated: int = 0
     scraping: int = 0
 
-    def also(self, **times: int) -> Doubt:
+    def also(self, **times: int) -> UnsureStart:
         """Return the doubt with further reasons."""
-        return _joined([self, Doubt(**times)])
+        return _joined([self, UnsureStart(**times)])
 
-    def later(self, delay: int) -> Doubt:
+    def later(self, delay: int) -> UnsureStart:
         """Return the doubt about the same result when it is read after a delay."""
-        return Doubt(*(time and time + delay for time in self))._replace(scraping=self.scraping)
+        return UnsureStart(*(time and time + delay for time in self))._replace(
+            scraping=self.scraping
+        )
 
     @property
-    def inverted(self) -> Doubt:
+    def inverted(self) -> UnsureStart:
         """The doubt about the negative or the reciprocal."""
         return self._replace(low=self.high, high=self.low)
 
@@ -98,7 +101,9 @@ class Beginning:
         refuted_until: The time before which such a condition was refuted, if one was.
     """
 
-    def __init__(self, begins: int, doubt: Doubt, estimates: Mapping[Expression, int]) -> None:
+    def __init__(
+        self, begins: int, doubt: UnsureStart, estimates: Mapping[Expression, int]
+    ) -> None:
         self.estimates = estimates
         self.refuted_until: int | None = None
         self.begins = begins
@@ -121,7 +126,9 @@ class Beginning:
         self.guessed |= any(round(each.since * 1000) < self.exact_from for each in fired)
 
 
-def beginnings(steps: Sequence[Step], store: Store, begins: int) -> dict[Step, Beginning]:
+def beginnings(
+    steps: Sequence[PlannedRule], store: SampleStore, begins: int
+) -> dict[PlannedRule, Beginning]:
     """Return the `Beginning` of each alert rule, once the store has read the samples."""
     analysis = _Analysis(steps, store, begins)
     return {
@@ -134,17 +141,17 @@ def beginnings(steps: Sequence[Step], store: Store, begins: int) -> dict[Step, B
 class _Analysis:
     """Follows expressions down to their selectors, also through recording rules."""
 
-    def __init__(self, steps: Sequence[Step], store: Store, begins: int) -> None:
+    def __init__(self, steps: Sequence[PlannedRule], store: SampleStore, begins: int) -> None:
         self._store, self._begins = store, begins
-        self._known: dict[Step, Doubt] = {}
-        self._writers: dict[str, list[Step]] = {}
+        self._known: dict[PlannedRule, UnsureStart] = {}
+        self._writers: dict[str, list[PlannedRule]] = {}
         for step in steps:
             if step.alerts is None:
                 self._writers.setdefault(step.rule.name, []).append(step)
 
-    def of_rule(self, step: Step) -> Doubt:
+    def of_rule(self, step: PlannedRule) -> UnsureStart:
         if step not in self._known:
-            self._known[step] = Doubt()  # for rules that read each other
+            self._known[step] = UnsureStart()  # for rules that read each other
             self._known[step] = self._of(step.expression)
         return self._known[step]
 
@@ -165,7 +172,7 @@ class _Analysis:
             if len(windows) == 1 and 0 not in windows and (estimated := self._of(node).estimated):
                 yield node, self._begins + estimated
 
-    def _windows(self, node: Expression, within: tuple[Step, ...]) -> set[float]:
+    def _windows(self, node: Expression, within: tuple[PlannedRule, ...]) -> set[float]:
         """Return the lengths of the windows that an expression reads; 0 for a latest value."""
         if isinstance(node, Selector):
             writers = [each for each in self._writers.get(node.name, ()) if each not in within]
@@ -177,7 +184,7 @@ class _Analysis:
         length = node.length if isinstance(node, Window | Subquery) else 0
         return {each + length for each in inner}
 
-    def _of(self, node: Expression) -> Doubt:
+    def _of(self, node: Expression) -> UnsureStart:
         if isinstance(node, Operation):
             return _of_operation(node, self._of(node.left), self._of(node.right))
         inner = (
@@ -202,27 +209,27 @@ class _Analysis:
             return False
         return self._of(node.left).biased != self._of(node.right).biased
 
-    def _series(self, selector: Selector) -> Doubt:
+    def _series(self, selector: Selector) -> UnsureStart:
         if writers := self._writers.get(selector.name):
             # A recorded value stays in use until the next evaluation of its rule.
             return _joined(self.of_rule(each).later(each.schedule.interval) for each in writers)
         first, second = first_samples(self._store.blocks(selector), self._begins)
-        return Doubt(missing=first - self._begins, scraping=second - self._begins)
+        return UnsureStart(missing=first - self._begins, scraping=second - self._begins)
 
 
-def _of_call(call: Call, inner: Doubt) -> Doubt:
+def _of_call(call: Call, inner: UnsureStart) -> UnsureStart:
     name = call.function
     for window in call.arguments:
         if isinstance(window, Window | Subquery):
             inner = _over_time(name, window, inner)
     if name.startswith("absent"):
-        return Doubt(extra=inner.missing, missing=inner.extra, scraping=inner.scraping)
+        return UnsureStart(extra=inner.missing, missing=inner.extra, scraping=inner.scraping)
     if name in ("histogram_quantile", "histogram_fraction", "histogram_avg"):
         return inner._replace(low=0, high=0).also(estimated=inner.biased)
     return inner
 
 
-def _over_time(name: str, window: Window | Subquery, inner: Doubt) -> Doubt:
+def _over_time(name: str, window: Window | Subquery, inner: UnsureStart) -> UnsureStart:
     """Return the doubt about a function of a window, from that about the window's series."""
     length = round(window.length * 1000)
     filled = length + inner.missing
@@ -244,7 +251,7 @@ def _offset(series: Selector | Subquery) -> int:
     return max(round(series.offset * 1000), 0)
 
 
-def _of_aggregation(operator: str, inner: Doubt) -> Doubt:
+def _of_aggregation(operator: str, inner: UnsureStart) -> UnsureStart:
     if operator in ("count", "count_values"):
         return inner._replace(low=inner.missing, high=inner.extra)
     if operator in ("sum", "max"):
@@ -254,7 +261,7 @@ def _of_aggregation(operator: str, inner: Doubt) -> Doubt:
     return inner.also(estimated=max(inner.missing, inner.extra))
 
 
-def _of_operation(node: Operation, left: Doubt, right: Doubt) -> Doubt:
+def _of_operation(node: Operation, left: UnsureStart, right: UnsureStart) -> UnsureStart:
     operator, both = node.operator, _joined([left, right])
     if operator == "or":  # a series on the right takes the place of a missing one on the left
         return both.also(low=left.missing)
@@ -276,7 +283,7 @@ def _of_operation(node: Operation, left: Doubt, right: Doubt) -> Doubt:
     return _of_comparison(node, opposed, both) if operator in COMPARISONS else opposed
 
 
-def _of_comparison(node: Operation, difference: Doubt, operands: Doubt) -> Doubt:
+def _of_comparison(node: Operation, difference: UnsureStart, operands: UnsureStart) -> UnsureStart:
     """Return the doubt about a comparison, from that about its left minus its right side."""
     threshold = node.right.value if isinstance(node.right, Number) else None
     if threshold is not None and threshold < 0:  # a fall in a shorter window is smaller, too
@@ -292,5 +299,5 @@ def _of_comparison(node: Operation, difference: Doubt, operands: Doubt) -> Doubt
     return operands.also(extra=wrongly_true, missing=wrongly_false, estimated=difference.estimated)
 
 
-def _joined(doubts: Iterable[Doubt]) -> Doubt:
-    return Doubt(*map(max, zip(Doubt(), *doubts, strict=True)))
+def _joined(doubts: Iterable[UnsureStart]) -> UnsureStart:
+    return UnsureStart(*map(max, zip(UnsureStart(), *doubts, strict=True)))

@@ -22,18 +22,18 @@ from foundation_lab.units.formatting import first_few
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence
 
-    from foundation_lab.alerting.on_series.plan import Step
+    from foundation_lab.alerting.on_series.plan import PlannedRule
     from foundation_lab.alerting.promql.blocks import Block
-    from foundation_lab.alerting.promql.store import Store
+    from foundation_lab.alerting.promql.store import SampleStore
     from foundation_lab.telemetry.promql.expression import Expression
-    from foundation_lab.units.clock import Clock
+    from foundation_lab.units.clock import WallClock
 
 _NEED_TWO: Final = ("rate", "irate", "increase", "delta", "idelta", "deriv", "predict_linear")
 _SHOWN: Final = 5
 """The number of label values, or of rules, that a note lists."""
 
 
-def notes_on(steps: Sequence[Step], store: Store, clock: Clock) -> list[str]:
+def notes_on(steps: Sequence[PlannedRule], store: SampleStore, clock: WallClock) -> list[str]:
     """Return the notes on rules that have been evaluated; each names the rules concerned."""
     found: dict[str, dict[str, None]] = {}
     names = store.names
@@ -43,7 +43,7 @@ def notes_on(steps: Sequence[Step], store: Store, clock: Clock) -> list[str]:
     return [f"{note} (in {some(list(rules))})" for note, rules in found.items()]
 
 
-def _on_beginning(step: Step, clock: Clock) -> Iterator[str]:
+def _on_beginning(step: PlannedRule, clock: WallClock) -> Iterator[str]:
     """Yield the notes on the missing past of imported data; see `missing_history`."""
     if step.beginning is None:
         return
@@ -69,13 +69,13 @@ def _on_beginning(step: Step, clock: Clock) -> Iterator[str]:
         yield f"offset {duration_text(offset)} finds nothing, because the data are shorter"
 
 
-def time_text(clock: Clock, milliseconds: float) -> str:
+def time_text(clock: WallClock, milliseconds: float) -> str:
     """Return a time for a note: with its date if the data have one, or else in seconds."""
     seconds = milliseconds / 1000
     return f"{clock.text(seconds, date=True)} {clock.zone}" if clock.start else f"{seconds:g} s"
 
 
-def _notes(node: Expression, store: Store, names: Sequence[str]) -> Iterator[str]:
+def _notes(node: Expression, store: SampleStore, names: Sequence[str]) -> Iterator[str]:
     match node:
         case (Selector() as series) | Window(series):
             if series.name not in (ALERTS, SINCE):
@@ -99,7 +99,7 @@ def _notes(node: Expression, store: Store, names: Sequence[str]) -> Iterator[str
         yield from _notes(part, store, names)
 
 
-def _on_window(function: str, window: Window, store: Store) -> Iterator[str]:
+def _on_window(function: str, window: Window, store: SampleStore) -> Iterator[str]:
     blocks = [block for block in store.blocks(window.series) if block.size > 1]
     length = round(window.length * 1000)
     needed = 2 if function in _NEED_TWO else 1
@@ -119,7 +119,7 @@ def _on_window(function: str, window: Window, store: Store) -> Iterator[str]:
             )
 
 
-def _on_long_step(selector: Selector, store: Store) -> Iterator[str]:
+def _on_long_step(selector: Selector, store: SampleStore) -> Iterator[str]:
     if not store.imported:
         return
     series = Selector(selector.name, selector.matchers)
@@ -160,7 +160,7 @@ def _remover(node: Expression) -> str:
     return ""
 
 
-def _on_selector(selector: Selector, store: Store, names: Sequence[str]) -> Iterator[str]:
+def _on_selector(selector: Selector, store: SampleStore, names: Sequence[str]) -> Iterator[str]:
     if blocks := store.blocks(selector):
         for each in selector.matchers:
             if each.name in BOUNDS and each.operator == "=":
@@ -185,7 +185,7 @@ def _on_selector(selector: Selector, store: Store, names: Sequence[str]) -> Iter
         yield str(UnknownName.among("metric", selector.name, names))
 
 
-def _has_series(node: Expression, store: Store) -> bool:
+def _has_series(node: Expression, store: SampleStore) -> bool:
     return any(store.blocks(part) for part in walk(node) if isinstance(part, Selector))
 
 

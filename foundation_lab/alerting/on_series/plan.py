@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from foundation_lab.alerting.on_series.alerts import SeriesAlerts
 from foundation_lab.alerting.on_series.rules import AlertRule
-from foundation_lab.alerting.promql.blocks import Table
+from foundation_lab.alerting.promql.blocks import MetricTable
 from foundation_lab.alerting.promql.labels import ALERT, NAME, accepts
 from foundation_lab.telemetry.promql.expression import walk
 from foundation_lab.telemetry.promql.selector import Selector, Subquery
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from foundation_lab.alerting.on_series.missing_history import Beginning
     from foundation_lab.alerting.on_series.rules import RecordingRule, RuleGroup
     from foundation_lab.alerting.promql.labels import Labels
-    from foundation_lab.alerting.promql.store import Store
+    from foundation_lab.alerting.promql.store import SampleStore
     from foundation_lab.telemetry.promql.expression import Expression
 
 ALERTS: Final = "ALERTS"
@@ -35,7 +35,7 @@ SINCE: Final = "ALERTS_FOR_STATE"
 """The metric with the time at which each alert began to be pending."""
 
 
-class Schedule(NamedTuple):
+class GroupTicks(NamedTuple):
     """The ticks of a group: `phase` milliseconds after each multiple of `interval`."""
 
     interval: int
@@ -46,7 +46,7 @@ class Schedule(NamedTuple):
         return time + (self.phase - time) % self.interval
 
 
-class Step:
+class PlannedRule:
     """A rule in its group, with what it has written so far; times are in milliseconds.
 
     Attributes:
@@ -59,7 +59,7 @@ class Step:
     """
 
     def __init__(
-        self, number: int, rule: AlertRule | RecordingRule, group: RuleGroup, schedule: Schedule
+        self, number: int, rule: AlertRule | RecordingRule, group: RuleGroup, schedule: GroupTicks
     ) -> None:
         self.number = number
         self.rule = rule
@@ -72,8 +72,8 @@ class Step:
         self.fixed = {name: text for name, text in rule.labels.items() if "{{" not in text}
         if self.alerts is not None:
             self.fixed[ALERT] = rule.name
-        self.tables: dict[str, Table] = {}
-        self.delays: dict[Table, int] = {}
+        self.tables: dict[str, MetricTable] = {}
+        self.delays: dict[MetricTable, int] = {}
         self.written: dict[str, set[Labels]] = {}
         self.beginning: Beginning | None = None
 
@@ -81,23 +81,23 @@ class Step:
 class Stage(NamedTuple):
     """Rules that are evaluated together, and whether they need one tick after the other."""
 
-    steps: list[Step]
+    steps: list[PlannedRule]
     tick_by_tick: bool
 
 
-def planned(steps: Sequence[Step], store: Store) -> list[Stage]:
+def planned(steps: Sequence[PlannedRule], store: SampleStore) -> list[Stage]:
     """Set the `tables` and `delays` of rules, and return the stages in the order of evaluation."""
-    writers: dict[str, list[Step]] = {ALERTS: [], SINCE: []}
+    writers: dict[str, list[PlannedRule]] = {ALERTS: [], SINCE: []}
     for step in steps:
         for name in (step.rule.name,) if step.alerts is None else (ALERTS, SINCE):
             writers.setdefault(name, []).append(step)
-    needs: dict[Step, set[Step]] = {step: set() for step in steps}
+    needs: dict[PlannedRule, set[PlannedRule]] = {step: set() for step in steps}
     for name, own in writers.items():
         readers = [(s, each) for s in steps for each in s.selectors if each.name in (name, "")]
         queried = any(s.alerts and s.alerts.may_query(name) for s in steps)
         store.written[name] = []
         for sharing in _by_table(own):
-            table = Table()
+            table = MetricTable()
             reading = [
                 step
                 for step, selector in readers
@@ -112,9 +112,9 @@ def planned(steps: Sequence[Step], store: Store) -> list[Stage]:
     return _stages(needs)
 
 
-def _by_table(writers: Sequence[Step]) -> list[list[Step]]:
+def _by_table(writers: Sequence[PlannedRule]) -> list[list[PlannedRule]]:
     """Divide the rules that write a metric, so that different parts never write the same series."""
-    found: dict[tuple[str, ...], list[Step]] = {}
+    found: dict[tuple[str, ...], list[PlannedRule]] = {}
     common = sorted(reduce(and_, (set(each.fixed) for each in writers))) if writers else []
     for step in writers:
         found.setdefault(tuple(step.fixed[name] for name in common), []).append(step)
@@ -128,7 +128,10 @@ def _feeds(fixed: Mapping[str, str], selector: Selector, version: int) -> bool:
 
 
 def _connect(
-    reader: Step, writers: Sequence[Step], table: Table, needs: Mapping[Step, set[Step]]
+    reader: PlannedRule,
+    writers: Sequence[PlannedRule],
+    table: MetricTable,
+    needs: Mapping[PlannedRule, set[PlannedRule]],
 ) -> None:
     """Note that a rule reads a table."""
     needs[reader].update(writers)
@@ -140,20 +143,20 @@ def _connect(
         reader.delays[table] = delay
 
 
-def _stages(needs: Mapping[Step, set[Step]]) -> list[Stage]:
+def _stages(needs: Mapping[PlannedRule, set[PlannedRule]]) -> list[Stage]:
     """Return the strongly connected components in topological order."""
     for middle, further in needs.items():  # Warshall's transitive closure
         for needed in needs.values():
             if middle in needed:
                 needed.update(further)
-    cycles: dict[frozenset[Step], list[Step]] = {}
+    cycles: dict[frozenset[PlannedRule], list[PlannedRule]] = {}
     for step, needed in needs.items():
         cycles.setdefault(frozenset({step, *needed}), []).append(step)
     ordered = (cycles[key] for key in sorted(cycles, key=len))
     return [Stage(own, own[0] in needs[own[0]] or _subquery_varies(own[0])) for own in ordered]
 
 
-def _subquery_varies(step: Step) -> bool:
+def _subquery_varies(step: PlannedRule) -> bool:
     """Return whether the result of a subquery for the same time may differ from tick to tick."""
     return any(
         step.delays or part.at is not None or part.offset < 0

@@ -30,8 +30,8 @@ from foundation_lab.alerting.on_servers.results import Results
 from foundation_lab.alerting.on_servers.schedules import lead_of, phase_of, with_interval
 from foundation_lab.alerting.promql import checked_version
 from foundation_lab.errors import InvalidFile
-from foundation_lab.formats.servers.connection import Connection, Denied, Refused, RequestFailed
-from foundation_lab.formats.servers.period import Period
+from foundation_lab.formats.servers.connection import Denied, Refused, RequestFailed, ServerApi
+from foundation_lab.formats.servers.period import QueryPeriod
 from foundation_lab.formats.servers.prometheus import Prometheus
 from foundation_lab.output.progress import Progress
 from foundation_lab.telemetry.metrics.series import source_of
@@ -44,7 +44,7 @@ from foundation_lab.telemetry.promql.selector import (
     Window,
     reach,
 )
-from foundation_lab.units.clock import Clock
+from foundation_lab.units.clock import WallClock
 from foundation_lab.units.instants import reached
 
 _1970: Final = datetime(1970, 1, 1, tzinfo=UTC)
@@ -58,9 +58,9 @@ _UNCERTAIN: Final = (
 )
 
 
-def clock_of(period: Period) -> Clock:
+def clock_of(period: QueryPeriod) -> WallClock:
     """Return the clock whose second 0 is the start of a period."""
-    return Clock(_1970 + timedelta(milliseconds=period.start), period.length)
+    return WallClock(_1970 + timedelta(milliseconds=period.start), period.length)
 
 
 def backtest_of_rules(
@@ -70,13 +70,13 @@ def backtest_of_rules(
     to: Recipients,
     prometheus: int | None,
 ) -> AlertHistory:
-    """Return the alerts of one set of rules, given the arguments of `Period.of`."""
-    return backtest_on_server(url, Period.of(*period), {"": rules}, to, prometheus)[""]
+    """Return the alerts of one set of rules, given the arguments of `QueryPeriod.of`."""
+    return backtest_on_server(url, QueryPeriod.of(*period), {"": rules}, to, prometheus)[""]
 
 
 def backtest_on_server(
     url: object,
-    period: Period,
+    period: QueryPeriod,
     sets: Mapping[str, Sequence[Any]],
     to: Recipients | None = None,
     prometheus: int | None = None,
@@ -93,7 +93,7 @@ def backtest_on_server(
                 f"Rule {rule.name!r} requires events, which a Prometheus server does not store. "
                 "Use a PromQL rule, or backtest on a recording."
             )
-    with Connection(url) as connection, Progress(connection.url, "queries") as progress:
+    with ServerApi(url) as connection, Progress(connection.url, "queries") as progress:
         try:
             server = Prometheus(connection)
         except Refused as error:
@@ -123,7 +123,7 @@ class _Backtest:
         self,
         server: Prometheus,
         sets: Mapping[str, Sequence[Any]],
-        period: Period,
+        period: QueryPeriod,
         version: int,
         progress: Progress,
     ) -> None:
@@ -146,7 +146,7 @@ class _Backtest:
         earliest = (
             period.start - self._lead - round(1000 * max(map(_reach, expressions), default=0))
         )
-        begins = first_data(server, expressions, Period(earliest, period.end))
+        begins = first_data(server, expressions, QueryPeriod(earliest, period.end))
         lacking = "samples"
         try:
             if begins is None and server.names(period):  # the rules' metrics get notes of their own
@@ -221,7 +221,7 @@ class _Backtest:
         )
         start, end = (each / 1000 for each in self._period)
         changes = _since(start, evaluator.evaluate(end))
-        return _Evaluated(changes, evaluator.notes(Clock(_1970, end)))
+        return _Evaluated(changes, evaluator.notes(WallClock(_1970, end)))
 
     def _on_beginning(
         self, groups: Sequence[RuleGroup], changes: Sequence[Transition]
@@ -245,7 +245,7 @@ class _Backtest:
             )
 
     def _of_server(self, groups: Sequence[RuleGroup]) -> Iterator[str]:
-        yield from on_missing_series(self._server, groups, Period(*self._span()))
+        yield from on_missing_series(self._server, groups, QueryPeriod(*self._span()))
         for problem, query in self._server.problems.items():
             yield f"the server's response may be incomplete: {problem} (for {query})"
         for remark, query in self._server.remarks.items():

@@ -17,7 +17,7 @@ from foundation_lab.alerting.promql.evaluation import Supplied
 from foundation_lab.alerting.promql.labels import NAME
 from foundation_lab.errors import UnknownName
 from foundation_lab.formats.servers.connection import Denied, Refused
-from foundation_lab.formats.servers.period import Period
+from foundation_lab.formats.servers.period import QueryPeriod
 from foundation_lab.formats.servers.prometheus import Prometheus
 from foundation_lab.telemetry.promql.expression import Expression, as_expression, walk
 from foundation_lab.telemetry.promql.selector import Selector
@@ -35,7 +35,9 @@ def selectors_of(expression: Expression) -> list[Selector]:
     return list(dict.fromkeys(Selector(each.name, each.matchers) for each in found))
 
 
-def first_data(server: Prometheus, expressions: Iterable[Expression], period: Period) -> int | None:
+def first_data(
+    server: Prometheus, expressions: Iterable[Expression], period: QueryPeriod
+) -> int | None:
     """Return the first millisecond of a period at which the server has data, to the second.
 
     Before that, its retention has removed them or it did not run, and ``absent`` would be true.
@@ -60,7 +62,7 @@ def first_data(server: Prometheus, expressions: Iterable[Expression], period: Pe
 
 
 def on_missing_series(
-    server: Prometheus, groups: Sequence[RuleGroup], period: Period
+    server: Prometheus, groups: Sequence[RuleGroup], period: QueryPeriod
 ) -> Iterator[str]:
     """Yield notes on the selectors that match nothing in the server's parts of rules."""
     rules: dict[Selector, dict[str, None]] = defaultdict(dict)

@@ -10,7 +10,7 @@ import numpy as np
 from foundation_lab.alerting.promql.labels import Keys, labels_of
 from foundation_lab.alerting.promql.vectors import Vector
 from foundation_lab.errors import TooLarge
-from foundation_lab.formats.servers.prometheus import Chunk
+from foundation_lab.formats.servers.prometheus import RangeAnswer
 from foundation_lab.output.memory import free_bytes
 from foundation_lab.telemetry.promql.expression import walk
 from foundation_lab.telemetry.promql.selector import Selector, Subquery
@@ -71,12 +71,12 @@ class Results:
             self._by_phase[phase] = _Fetched(first, self._step, self._chunks(first, until))
         return self._by_phase[phase].at(ticks, fail)
 
-    def _chunks(self, first: int, until: int) -> Iterable[Chunk]:
+    def _chunks(self, first: int, until: int) -> Iterable[RangeAnswer]:
         parts = walk(self.expression)
         if any(
             isinstance(each, Selector | Subquery) and isinstance(each.at, str) for each in parts
         ):
-            yield Chunk(first, until, [], _EDGE_IN_SUBQUERY)
+            yield RangeAnswer(first, until, [], _EDGE_IN_SUBQUERY)
             return
         room = free_bytes() // _PER_VALUE
         for chunk in self._server.steps(str(self.expression), first, until, self._step):
@@ -93,7 +93,7 @@ class Results:
 class _Fetched:
     """The results in one phase."""
 
-    def __init__(self, first: int, step: int, chunks: Iterable[Chunk]) -> None:
+    def __init__(self, first: int, step: int, chunks: Iterable[RangeAnswer]) -> None:
         self._first, self._step = first, step
         self._runs: dict[Labels, list[_Run]] = defaultdict(list)
         self._failed: list[tuple[int, int]] = []

@@ -21,13 +21,13 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from foundation_lab.alerting.on_series.rules import RecordingRule, RuleGroup
-    from foundation_lab.formats.servers.prometheus import Group
+    from foundation_lab.formats.servers.prometheus import ServerGroup
 
 _LATEST_START: Final = 1000
 """The milliseconds by which a busy server may begin an evaluation late."""
 
 
-def with_interval(group: RuleGroup, deployed: Sequence[Group], usual: float) -> RuleGroup:
+def with_interval(group: RuleGroup, deployed: Sequence[ServerGroup], usual: float) -> RuleGroup:
     """Return a group with its own interval, or else that of the deployed group or the server."""
     if group.interval is not None:
         return group
@@ -35,7 +35,7 @@ def with_interval(group: RuleGroup, deployed: Sequence[Group], usual: float) -> 
     return replace(group, interval=usual if twin is None else twin.interval)
 
 
-def phase_of(group: RuleGroup, deployed: Sequence[Group]) -> int | None:
+def phase_of(group: RuleGroup, deployed: Sequence[ServerGroup]) -> int | None:
     """Return the milliseconds after each multiple of its interval at which a group is evaluated."""
     twin, interval = _twin(group, deployed), round(1000 * interval_of(group))
     began = None if twin is None else _milliseconds(twin.last_evaluation)
@@ -80,7 +80,7 @@ def feeds(rule: AlertRule | RecordingRule, selector: Selector) -> bool:
     return selector.name in (ALERTS, SINCE) and all(each.accepts(rule.name) for each in of_name)
 
 
-def _twin(group: RuleGroup, deployed: Sequence[Group]) -> Group | None:
+def _twin(group: RuleGroup, deployed: Sequence[ServerGroup]) -> ServerGroup | None:
     """Return the deployed group with the same name; of several, that with most of its rules."""
     names = {rule.name for rule in group.rules}
     return max(

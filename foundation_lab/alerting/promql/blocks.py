@@ -234,7 +234,7 @@ class Block:
             self._resets = _grown(self._resets, (rows, columns), 0.0)
 
 
-class Table:
+class MetricTable:
     """All samples of one metric."""
 
     def __init__(self) -> None:

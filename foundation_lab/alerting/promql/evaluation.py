@@ -9,7 +9,7 @@ import numpy as np
 
 from foundation_lab.alerting.promql import functions, histograms, over_time
 from foundation_lab.alerting.promql.aggregation import aggregated, counted_values, extreme_series
-from foundation_lab.alerting.promql.blocks import Block, Piece, Table
+from foundation_lab.alerting.promql.blocks import Block, MetricTable, Piece
 from foundation_lab.alerting.promql.labels import NAME, Keys, labels_of
 from foundation_lab.alerting.promql.vectors import (
     ARITHMETIC,
@@ -22,7 +22,7 @@ from foundation_lab.alerting.promql.vectors import (
     stacked,
     with_scalar,
 )
-from foundation_lab.alerting.promql.windows import Frame, Windows
+from foundation_lab.alerting.promql.windows import Frame, TickWindows
 from foundation_lab.telemetry.promql.expression import (
     Aggregation,
     Call,
@@ -40,7 +40,7 @@ if TYPE_CHECKING:
 
     from foundation_lab.alerting.promql.blocks import Flags, Floats, Integers
     from foundation_lab.alerting.promql.labels import Labels
-    from foundation_lab.alerting.promql.store import Store
+    from foundation_lab.alerting.promql.store import SampleStore
     from foundation_lab.alerting.promql.vectors import Fail
 
 Result: TypeAlias = "Vector | Floats"
@@ -78,12 +78,12 @@ class Evaluation:
     """
 
     def __init__(
-        self, store: Store, ticks: Integers, shared: Mapping[int, int] | None = None
+        self, store: SampleStore, ticks: Integers, shared: Mapping[int, int] | None = None
     ) -> None:
         self.ticks = ticks
         self.failures: dict[str, Flags] = {}
         self.now: Integers | None = None
-        self.delays: Mapping[Table, int] = {}
+        self.delays: Mapping[MetricTable, int] = {}
         self._whole = ticks  # of the outermost query
         self._store = store
         self._shared = shared or {}
@@ -285,7 +285,7 @@ class Evaluation:
         found = []
         for block, seen in blocks:
             rows, keys = block.chosen(getattr(series, "matchers", ()), self._store.version)
-            windows = Windows(self._frame(block, refs, seen, window.length), rows)
+            windows = TickWindows(self._frame(block, refs, seen, window.length), rows)
             values, there = self._of_windows(call.function, windows, numbers)
             found.append(Vector(keys, values, np.broadcast_to(there, values.shape)))
         vector = stacked(found, len(self.ticks))
@@ -296,7 +296,7 @@ class Evaluation:
         return merged(vector, self._fail)
 
     def _of_windows(
-        self, name: str, windows: Windows, numbers: list[Floats]
+        self, name: str, windows: TickWindows, numbers: list[Floats]
     ) -> tuple[Floats, Flags]:
         if not numbers:
             return over_time.FUNCTIONS[name.replace("absent", "present")](windows)
@@ -317,12 +317,12 @@ class Evaluation:
             found = self._frames[key] = Frame(block, refs, seen, length, self._store)
         return found
 
-    def _results(self, query: Subquery, refs: Integers) -> Table:
+    def _results(self, query: Subquery, refs: Integers) -> MetricTable:
         """Return the results of a subquery, as samples at the multiples of its step."""
         step = self._store.step if query.step is None else round(query.step * 1000)
         begins = refs - round(query.length * 1000) + self._store.excluded
         ticks = np.arange(-(-int(begins[0]) // step), int(refs[-1]) // step + 1) * step
-        table = Table()
+        table = MetricTable()
         if len(ticks):
             inner = Evaluation(self._store, ticks)
             inner._whole, inner.delays = self._whole, self.delays

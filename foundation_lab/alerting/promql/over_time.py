@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from foundation_lab.alerting.promql.blocks import Flags, Floats, Integers
-    from foundation_lab.alerting.promql.windows import Windows
+    from foundation_lab.alerting.promql.windows import TickWindows
 
 _FEW: Final = 64
 """The largest number of samples in a window whose mean is updated sample by sample."""
@@ -32,7 +32,7 @@ _NEAR: Final = 1e-6
 # -- Counters --------------------------------------------------------------------------------------
 
 
-def extrapolated(windows: Windows, *, counter: bool, per_second: bool) -> tuple[Floats, Flags]:
+def extrapolated(windows: TickWindows, *, counter: bool, per_second: bool) -> tuple[Floats, Flags]:
     """Return the change over each window, extrapolated to its ends as Prometheus does.
 
     The change is extended to an end of the window if a sample is near it, else by half the mean
@@ -65,7 +65,7 @@ def extrapolated(windows: Windows, *, counter: bool, per_second: bool) -> tuple[
     return found, enough
 
 
-def latest(windows: Windows, *, counter: bool) -> tuple[Floats, Flags]:
+def latest(windows: TickWindows, *, counter: bool) -> tuple[Floats, Flags]:
     """Return the change between the last two samples, for counters per second."""
     last = windows.end - 1
     before = np.maximum(last - 1, 0)
@@ -77,7 +77,7 @@ def latest(windows: Windows, *, counter: bool) -> tuple[Floats, Flags]:
     return change, windows.count >= 2
 
 
-def changes(windows: Windows, *, only_falls: bool) -> tuple[Floats, Flags]:
+def changes(windows: TickWindows, *, only_falls: bool) -> tuple[Floats, Flags]:
     """Return how often the value changed, or fell."""
     begin, values = windows.span()
     one, other = values[:, :-1], values[:, 1:]
@@ -90,14 +90,14 @@ def changes(windows: Windows, *, only_falls: bool) -> tuple[Floats, Flags]:
 # -- Aggregates over time --------------------------------------------------------------------------
 
 
-def total(windows: Windows) -> tuple[Floats, Flags]:
+def total(windows: TickWindows) -> tuple[Floats, Flags]:
     """Return the sum of the samples."""
     high, low, scale = _sums(windows)
     found = high if low is None else np.where(np.isfinite(high), high + low, high)
     return found * scale, windows.count > 0
 
 
-def mean(windows: Windows) -> tuple[Floats, Flags]:
+def mean(windows: TickWindows) -> tuple[Floats, Flags]:
     """Return the mean of the samples.
 
     It is rounded correctly, but a mean that may equal a threshold is rounded as in Prometheus 2 for
@@ -122,7 +122,7 @@ def mean(windows: Windows) -> tuple[Floats, Flags]:
     return found, windows.count > 0
 
 
-def _updated_mean(windows: Windows, rows: Integers, ticks: Integers) -> Floats:
+def _updated_mean(windows: TickWindows, rows: Integers, ticks: Integers) -> Floats:
     """Return the mean in some windows, updated with one sample after the other."""
     begin, values = windows.span()
     first, count = (
@@ -139,28 +139,28 @@ def _updated_mean(windows: Windows, rows: Integers, ticks: Integers) -> Floats:
     return found + lost
 
 
-def number(windows: Windows) -> tuple[Floats, Flags]:
+def number(windows: TickWindows) -> tuple[Floats, Flags]:
     """Return the number of samples."""
     count = np.broadcast_to(windows.count, (windows.series, len(windows.refs)))
     return count.astype(float), windows.count > 0
 
 
-def present(windows: Windows) -> tuple[Floats, Flags]:
+def present(windows: TickWindows) -> tuple[Floats, Flags]:
     """Return 1 for each window with samples."""
     return np.ones((windows.series, len(windows.refs))), windows.count > 0
 
 
-def earliest(windows: Windows) -> tuple[Floats, Flags]:
+def earliest(windows: TickWindows) -> tuple[Floats, Flags]:
     """Return the first sample."""
     return windows.at(windows.first), windows.count > 0
 
 
-def last(windows: Windows) -> tuple[Floats, Flags]:
+def last(windows: TickWindows) -> tuple[Floats, Flags]:
     """Return the last sample."""
     return windows.at(windows.end - 1), windows.count > 0
 
 
-def extreme(windows: Windows, choose: np.ufunc) -> tuple[Floats, Flags]:
+def extreme(windows: TickWindows, choose: np.ufunc) -> tuple[Floats, Flags]:
     """Return the minimum or maximum of the samples, by `numpy.fmin` or `numpy.fmax`.
 
     The extremes of all runs of 1, 2, 4, ... samples are calculated in turn. Two runs of the right
@@ -182,7 +182,7 @@ def extreme(windows: Windows, choose: np.ufunc) -> tuple[Floats, Flags]:
     return found, windows.count > 0
 
 
-def quantile(windows: Windows, share: Floats) -> tuple[Floats, Flags]:
+def quantile(windows: TickWindows, share: Floats) -> tuple[Floats, Flags]:
     """Return a quantile of the samples, interpolated between the two nearest; NaN is lowest."""
     found = np.empty((windows.series, len(windows.refs)))
     for row, (samples, there, _) in enumerate(windows.each()):
@@ -207,7 +207,7 @@ def quantiles(samples: Floats, there: Flags, share: Floats) -> Floats:
     return np.where(np.isnan(share) | (count == 0), np.nan, found)
 
 
-def median_deviation(windows: Windows) -> tuple[Floats, Flags]:
+def median_deviation(windows: TickWindows) -> tuple[Floats, Flags]:
     """Return the median distance of the samples from their median."""
     found, half = np.empty((windows.series, len(windows.refs))), np.array(0.5)
     for row, (samples, there, _) in enumerate(windows.each()):
@@ -216,7 +216,7 @@ def median_deviation(windows: Windows) -> tuple[Floats, Flags]:
     return found, windows.count > 0
 
 
-def smoothed(windows: Windows, of_level: Floats, of_trend: Floats) -> tuple[Floats, Flags]:
+def smoothed(windows: TickWindows, of_level: Floats, of_trend: Floats) -> tuple[Floats, Flags]:
     """Return the last level of Holt's linear method, with the weights of new values."""
     found = np.empty((windows.series, len(windows.refs)))
     for row, (samples, there, _) in enumerate(windows.each()):
@@ -230,7 +230,7 @@ def smoothed(windows: Windows, of_level: Floats, of_trend: Floats) -> tuple[Floa
     return found, windows.count >= 2
 
 
-def variance(windows: Windows, *, root: bool) -> tuple[Floats, Flags]:
+def variance(windows: TickWindows, *, root: bool) -> tuple[Floats, Flags]:
     """Return the population variance of the samples, or the standard deviation."""
     found = np.empty((windows.series, len(windows.refs)))
     counts = np.broadcast_to(windows.count, found.shape)
@@ -242,7 +242,7 @@ def variance(windows: Windows, *, root: bool) -> tuple[Floats, Flags]:
     return np.sqrt(found) if root else found, windows.count > 0
 
 
-def trend(windows: Windows, ahead: Floats | None) -> tuple[Floats, Flags]:
+def trend(windows: TickWindows, ahead: Floats | None) -> tuple[Floats, Flags]:
     """Return the slope per second by least squares, or the value `ahead` seconds from the tick."""
     found = np.empty((windows.series, len(windows.refs)))
     known = None
@@ -263,7 +263,7 @@ def trend(windows: Windows, ahead: Floats | None) -> tuple[Floats, Flags]:
     return found, windows.count >= 2
 
 
-def _sums(windows: Windows) -> tuple[Floats, Floats | None, Floats | float]:
+def _sums(windows: TickWindows) -> tuple[Floats, Floats | None, Floats | float]:
     """Return the sums of the samples, what rounding has lost of them, and the unit of both.
 
     The unit is 1, except for series whose sums could overflow.
@@ -322,7 +322,7 @@ def _columns(matrix: Floats, columns: Integers) -> Floats:
     return matrix[:, columns] if columns.ndim == 1 else np.take_along_axis(matrix, columns, axis=1)
 
 
-FUNCTIONS: Final[dict[str, Callable[[Windows], tuple[Floats, Flags]]]] = {
+FUNCTIONS: Final[dict[str, Callable[[TickWindows], tuple[Floats, Flags]]]] = {
     "rate": lambda windows: extrapolated(windows, counter=True, per_second=True),
     "increase": lambda windows: extrapolated(windows, counter=True, per_second=False),
     "delta": lambda windows: extrapolated(windows, counter=False, per_second=False),

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Final
 import numpy as np
 
 from foundation_lab.alerting.promql import PROMETHEUS, checked_version
-from foundation_lab.alerting.promql.blocks import Piece, Table
+from foundation_lab.alerting.promql.blocks import MetricTable, Piece
 from foundation_lab.alerting.promql.labels import BOUNDS, NAME, Keys, accepts, as_scraped, labels_of
 from foundation_lab.alerting.promql.spacing import lookback_of
 
@@ -25,7 +25,7 @@ _ALWAYS: Final = 10**13
 """More milliseconds than any recording has."""
 
 
-class Store:
+class SampleStore:
     """Samples by metric. New samples of the source are read once, with `read`.
 
     Args:
@@ -59,12 +59,12 @@ class Store:
         self.excluded = int(self.version > 2)
         self.epoch = epoch
         self.imported = imported
-        self.written: dict[str, list[Table]] = {}
+        self.written: dict[str, list[MetricTable]] = {}
         self._reach = round(reach * 1000)
         self.step = round(every * 1000)
         self._until: int | None = None
         self._since = 0
-        self._tables = {name: Table() for name in names}
+        self._tables = {name: MetricTable() for name in names}
         self._latest = getattr(source, "latest", None)  # only samples of events have it
         self._scraped = self._latest is not None and self.version > 2
         self._keys: dict[str, tuple[Sequence[Mapping[str, str]], Keys]] = {}
@@ -74,7 +74,7 @@ class Store:
         """All metrics of the rules and, as far as it lists them, of the source."""
         return sorted({*getattr(self._source, "names", self._tables), *self.written})
 
-    def tables(self, selector: Selector) -> list[Table]:
+    def tables(self, selector: Selector) -> list[MetricTable]:
         """Return the samples of the metrics that a selector names."""
         if selector.name:
             return self._named(selector.name)
@@ -87,11 +87,11 @@ class Store:
         blocks = (block for table in self.tables(selector) for block in table.blocks)
         return [block for block in blocks if block.chosen(selector.matchers, self.version)[1]]
 
-    def _named(self, name: str) -> list[Table]:
+    def _named(self, name: str) -> list[MetricTable]:
         if name in self.written:
             return self.written[name]
         if name not in self._tables:
-            self._tables[name] = Table()
+            self._tables[name] = MetricTable()
             if self._until is not None:
                 self._select(name, self._since, self._until)
         return [self._tables[name]]

@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from foundation_lab.alerting.promql.blocks import Block, Flags, Floats, Integers, Rows
-    from foundation_lab.alerting.promql.store import Store
+    from foundation_lab.alerting.promql.store import SampleStore
 
 
 class Extent(NamedTuple):
@@ -39,7 +39,7 @@ class Extent(NamedTuple):
         return cls(np.where(count > 0, first, 0), np.where(count > 0, end, 1), count)
 
 
-class Timing(NamedTuple):
+class Extrapolation(NamedTuple):
     """How far rates are extrapolated; all times are in seconds.
 
     Attributes:
@@ -71,7 +71,7 @@ class Frame:
     """
 
     def __init__(
-        self, block: Block, refs: Integers, seen: Integers, length: float, store: Store
+        self, block: Block, refs: Integers, seen: Integers, length: float, store: SampleStore
     ) -> None:
         self.version = store.version
         self.block = block
@@ -82,9 +82,9 @@ class Frame:
         self.end = np.searchsorted(block.times, seen, side="right")
         self.extent = Extent.of(self.first, self.end)
         self.columns = block.size
-        self._timing: Timing | None = None
+        self._timing: Extrapolation | None = None
 
-    def timing(self, extent: Extent) -> Timing:
+    def timing(self, extent: Extent) -> Extrapolation:
         """Return how far rates are extrapolated."""
         if extent is not self.extent:
             return self._timed(extent)
@@ -92,7 +92,7 @@ class Frame:
             self._timing = self._timed(extent)
         return self._timing
 
-    def _timed(self, extent: Extent) -> Timing:
+    def _timed(self, extent: Extent) -> Extrapolation:
         begins, ends = self.block.times[extent.first], self.block.times[extent.end - 1]
         sampled = (ends - begins) / 1000
         mean = sampled / (extent.samples - 1)
@@ -104,10 +104,10 @@ class Frame:
         enough = extent.samples >= 2
         least = float(np.min(sampled, where=enough, initial=np.inf))
         most = float(np.max(to_begin, where=enough, initial=0.0))
-        return Timing(sampled, half, near, to_begin, after, factor, least, most)
+        return Extrapolation(sampled, half, near, to_begin, after, factor, least, most)
 
 
-class Windows:
+class TickWindows:
     """The windows that end at each tick, over some series of one block.
 
     Attributes:

@@ -14,7 +14,7 @@ from ipaddress import ip_address
 from typing import Any, Final
 from urllib.parse import quote_plus
 
-from foundation_lab.alerting.templates.printing import Sample, printf, text_of, type_of
+from foundation_lab.alerting.templates.printing import QuerySample, printf, text_of, type_of
 from foundation_lab.telemetry.promql.notation import STRICT_DURATION, seconds
 from foundation_lab.telemetry.promql.regex import expanded, pattern
 
@@ -181,7 +181,7 @@ def _print(*values: Any) -> str:
     )
 
 
-def _first(samples: list[Sample]) -> Sample:
+def _first(samples: list[QuerySample]) -> QuerySample:
     if not samples:
         raise ValueError("first: the query has no result")
     return samples[0]

@@ -9,7 +9,7 @@ from typing import Any, Final, TypeAlias
 
 from foundation_lab.alerting.promql.strings import unquoted
 from foundation_lab.alerting.templates.functions import COMPARISONS, FUNCTIONS
-from foundation_lab.alerting.templates.printing import Sample, Struct, text_of
+from foundation_lab.alerting.templates.printing import QuerySample, Struct, text_of
 from foundation_lab.errors import nearest
 
 Variables: TypeAlias = dict[str, Any]
@@ -156,7 +156,7 @@ def _fields(base: Compiled, word: str) -> Compiled:
     def field(dot: Any, variables: Variables) -> Any:
         value = base(dot, variables)
         for name in names:
-            fields = Struct(value._asdict()) if isinstance(value, Sample) else value
+            fields = Struct(value._asdict()) if isinstance(value, QuerySample) else value
             if not isinstance(fields, dict) or (isinstance(fields, Struct) and name not in fields):
                 raise TypeError(f"{text_of(value)!r} has no field {name}")
             value = fields.get(name, "")

@@ -24,7 +24,7 @@ class Struct(dict[str, Any]):
     """Named fields; unlike in a map, reading one that does not exist is an error."""
 
 
-class Sample(NamedTuple):
+class QuerySample(NamedTuple):
     """A series in the result of ``query``; the fields have the names that templates use."""
 
     Labels: dict[str, str]
@@ -92,7 +92,7 @@ def type_of(value: Any) -> str:
 def _printed(value: Any, form: _Format) -> str:
     if form.verb == "T":
         return _padded(type_of(value), form)
-    if isinstance(value, Struct | Sample | list):
+    if isinstance(value, Struct | QuerySample | list):
         parts = value.values() if isinstance(value, Struct) else value
         inner = " ".join(_printed(each, form) for each in parts)
         return f"[{inner}]" if isinstance(value, list) else f"{{{inner}}}"

@@ -10,7 +10,7 @@ from functools import lru_cache
 from typing import Any
 
 from foundation_lab.alerting.templates.pipelines import QUERY, QUOTED, Action, Compiled, Variables
-from foundation_lab.alerting.templates.printing import Sample, Struct, text_of
+from foundation_lab.alerting.templates.printing import QuerySample, Struct, text_of
 
 _ACTION = re.compile(
     rf"(?:\s*\{{\{{-\s|\{{\{{)((?>/\*.*?\*/|{QUOTED}|.)*?)(?:\s-\}}\}}\s*|\}}\}})", re.DOTALL
@@ -59,7 +59,7 @@ class Template:
         self,
         labels: Mapping[str, str],
         value: float,
-        query: Callable[[str], list[Sample]] | None = None,
+        query: Callable[[str], list[QuerySample]] | None = None,
     ) -> str:
         """Return the text for an alert or, as Prometheus does, the error that prevents it.
 

@@ -14,13 +14,13 @@ from foundation_lab.analytics.analyses.trends import analysis as trends
 from foundation_lab.analytics.analyses.trends.history import ERROR_RATE
 from foundation_lab.analytics.analyses.trends.templates import Shape
 from foundation_lab.analytics.inputs.runs import Sweep
-from foundation_lab.analytics.stats.decision import Outcome
+from foundation_lab.analytics.stats.decision import Conclusion
 from foundation_lab.analytics.toolkit import sources_of, survey_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
-    from foundation_lab.analytics.analyses.trends.findings import Finding
+    from foundation_lab.analytics.analyses.trends.findings import TrendFinding
     from foundation_lab.analytics.toolkit import Query
 
 
@@ -34,18 +34,20 @@ def shown_by_trends(
         (row.topic.variant, row.topic.name, row.change.value > row.change.baseline)
         for row in trends.judge(survey_of("trends", data, query, trends.examine)).rows
         if row.metric != ERROR_RATE
-        if row.outcome is Outcome.FOUND and row.change.shape in {Shape.GRADUAL, Shape.STEP}
+        if row.outcome is Conclusion.FOUND and row.change.shape in {Shape.GRADUAL, Shape.STEP}
     }
     return [own for own in drifting if (own.variant.phrase, own.label.name, own.drift > 0) in shown]
 
 
-def first_shown_by_anomalies(data: Any, query: Query, peaks: Sequence[Finding]) -> Finding | None:
+def first_shown_by_anomalies(
+    data: Any, query: Query, peaks: Sequence[TrendFinding]
+) -> TrendFinding | None:
     """Return the first metric whose outlying window `lab.anomalies` reports."""
     if not peaks:
         return None
     search = _search_by_name(data, query)
 
-    def is_shown(peak: Finding) -> bool:
+    def is_shown(peak: TrendFinding) -> bool:
         start, end = peak.windows.edges[peak.outlier :][:2]
         return any(
             (subject.variant.phrase, subject.label.name) == (peak.topic.variant, peak.topic.name)
@@ -58,7 +60,7 @@ def first_shown_by_anomalies(data: Any, query: Query, peaks: Sequence[Finding]) 
     return next(filter(is_shown, peaks), None)
 
 
-def _search_by_name(data: Any, query: Query) -> Callable[[str], anomalies.Verdict]:
+def _search_by_name(data: Any, query: Query) -> Callable[[str], anomalies.PooledFindings]:
     """Return a function that finds at least the anomalies of one subject.
 
     A whole search is kept for `lab.anomalies` and reports. It therefore costs less if there is only
@@ -70,7 +72,7 @@ def _search_by_name(data: Any, query: Query) -> Callable[[str], anomalies.Verdic
         return lambda _: whole
 
     @cache
-    def search(name: str) -> anomalies.Verdict:
+    def search(name: str) -> anomalies.PooledFindings:
         return anomalies.judge(survey.mapped(partial(anomalies.examine, only=name)))
 
     return search

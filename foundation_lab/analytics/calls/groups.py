@@ -41,7 +41,7 @@ _MORE_FAILURES: Final = 0.05
 """With fewer calls of a replica, or a smaller excess in its share of failures, chance may do it."""
 
 
-class Group(NamedTuple):
+class ServiceGroup(NamedTuple):
     """A balancer with its replicas, or a protocol with its agents.
 
     Attributes:
@@ -62,7 +62,7 @@ class Group(NamedTuple):
         return count_text(len(self.members), "replica" if self.kind == BALANCER else "agent")
 
 
-def balancers(recording: Events, calls: pl.DataFrame) -> list[Group]:
+def balancers(recording: Events, calls: pl.DataFrame) -> list[ServiceGroup]:
     """Return the balancers with those of their hosts that served some of the calls."""
     if load_balancer.Picked.event_name not in recording.counts:
         return []
@@ -70,13 +70,13 @@ def balancers(recording: Events, calls: pl.DataFrame) -> list[Group]:
     served = measure_groups(at_servers, ["host"], "count", "error_rate", "p50")
     replicas = balanced_hosts(recording).join(served, on="host").sort("service_id", "host")
     return [
-        Group(str(name), BALANCER, own["host"].to_list(), _unlike(own))
+        ServiceGroup(str(name), BALANCER, own["host"].to_list(), _unlike(own))
         for (name,), own in replicas.group_by("service_id", maintain_order=True)
     ]
 
 
 def with_replicas_folded(
-    recording: Events, calls: pl.DataFrame, groups: list[Group]
+    recording: Events, calls: pl.DataFrame, groups: list[ServiceGroup]
 ) -> pl.DataFrame:
     """Return the calls, with those of replicas as calls of their balancer."""
     balancer_of = {member: group.name for group in groups for member in group.members}
@@ -89,7 +89,9 @@ def with_replicas_folded(
     )
 
 
-def work_of_agents(recording: Events, calls: pl.DataFrame) -> tuple[pl.DataFrame, list[Group]]:
+def work_of_agents(
+    recording: Events, calls: pl.DataFrame
+) -> tuple[pl.DataFrame, list[ServiceGroup]]:
     """Return the ended sessions as calls within some calls, and the agents of each protocol.
 
     Each message outside of sessions that was handled or dropped is such a call, too.
@@ -106,7 +108,7 @@ def work_of_agents(recording: Events, calls: pl.DataFrame) -> tuple[pl.DataFrame
         pl.col("protocol").fill_null(_OUTSIDE_SESSIONS), agent=pl.concat_list("from", "to")
     ).explode("agent")
     members = parties.group_by("protocol").agg(pl.col("agent").unique().sort()).sort("protocol")
-    groups = [Group(name, AGENTS, agents, {}) for name, agents in members.iter_rows()]
+    groups = [ServiceGroup(name, AGENTS, agents, {}) for name, agents in members.iter_rows()]
 
     single = _single_messages(recording, sent).select(*_OF_WORK, service=pl.lit(_OUTSIDE_SESSIONS))
     work = pl.concat([_sessions(recording).drop("error"), single], how="vertical_relaxed")

@@ -50,14 +50,14 @@ _NOUNS: Final = {"connection": "pool", "load_shed": "load shedder", "transit": "
 """The words for the kinds of calls whose names do not fit into a sentence."""
 
 
-class Account(NamedTuple):
+class Narrative(NamedTuple):
     """The explanation in sentences, and a text for each event that it rests on, by `sequence`."""
 
     text: str
     details: dict[int, str]
 
 
-def explain_request(recording: Events, correlation_id: str) -> Account | None:
+def explain_request(recording: Events, correlation_id: str) -> Narrative | None:
     """Explain the request with this id, if any. If several have it, prefer a failed one."""
     own = recording.calls.filter(pl.col("parent").is_null(), correlation_id=correlation_id)
     requests = own.filter(pl.col("sequence").is_in(recording._requests["sequence"].implode()))
@@ -71,7 +71,7 @@ def explain_request(recording: Events, correlation_id: str) -> Account | None:
     return explain_call(recording, ranked["sequence"][-1])
 
 
-def explain_call(recording: Events, sequence: int) -> Account:
+def explain_call(recording: Events, sequence: int) -> Narrative:
     """Explain an outermost call, given the `sequence` of the event that ended it."""
     all_calls = served_calls(recording)
     outermost = all_calls.filter(sequence=sequence)
@@ -102,7 +102,7 @@ def explain_call(recording: Events, sequence: int) -> Account:
     return _account(sentences, details, sequence)
 
 
-def _explain_open(recording: Events, request: Row) -> Account:
+def _explain_open(recording: Events, request: Row) -> Narrative:
     """Explain a request that had not ended when the run did."""
     clock, end = recording.clock, float(recording._extent[1])
     correlation_id = request["correlation_id"]
@@ -117,11 +117,11 @@ def _explain_open(recording: Events, request: Row) -> Account:
     return _account([sentence, *faults.values()], faults, own["sequence"][-1])
 
 
-def _account(sentences: list[str], details: dict[int, str], last_event: int) -> Account:
-    """Return an `Account`. Its last event gets the whole text, because scripts show no caption."""
+def _account(sentences: list[str], details: dict[int, str], last_event: int) -> Narrative:
+    """Return a `Narrative`. Its last event gets the whole text, because scripts show no caption."""
     texts = details | {last_event: " ".join(sentences)}
     texts = {sequence: without_secrets(text) for sequence, text in texts.items()}
-    return Account(texts[last_event], texts)
+    return Narrative(texts[last_event], texts)
 
 
 # -- Where the failure began -----------------------------------------------------------------------

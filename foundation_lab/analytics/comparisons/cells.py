@@ -42,7 +42,7 @@ _COUNTABLE: Final = 4
 """Keys are numbered by counting if their range is at most so many times their number."""
 
 
-class Column(NamedTuple):
+class SliceColumn(NamedTuple):
     """A column by which cells are sliced.
 
     Attributes:
@@ -74,7 +74,7 @@ class Cells:
 
     of_request: np.ndarray
     block: np.ndarray
-    columns: dict[str, Column]
+    columns: dict[str, SliceColumn]
     is_timed: np.ndarray
     sums: dict[Measure, np.ndarray]
 
@@ -115,7 +115,7 @@ def _only_failures_lack(labels: pl.Series, sides: Populations) -> bool:
     return bool(sides.failed[labels.is_null().to_numpy()].all())
 
 
-def _column(labels: pl.Series, sides: Populations) -> Column | None:
+def _column(labels: pl.Series, sides: Populations) -> SliceColumn | None:
     """Return a column with a code for each request; ``None`` if it separates none of a side."""
     if labels.eq_missing(labels.first()).all():  # as most are, which saves hashing each row
         return None
@@ -138,7 +138,9 @@ def _column(labels: pl.Series, sides: Populations) -> Column | None:
     is_new = by_side[:-1, BEFORE] < FEWEST
     later = by_side[:-1, AFTER]
     shown = column_without_secrets(values).to_list()
-    return Column(shown, codes, is_new, bool(later[is_new].sum() > later.sum() / 2), lost_share)
+    return SliceColumn(
+        shown, codes, is_new, bool(later[is_new].sum() > later.sum() / 2), lost_share
+    )
 
 
 def _numbered(codes: list[np.ndarray]) -> tuple[np.ndarray, np.ndarray]:

@@ -24,7 +24,7 @@ from foundation_lab.analytics.comparisons.ranking import (
 )
 from foundation_lab.analytics.comparisons.replicates import ratio
 from foundation_lab.analytics.fault_effects.comparison import MUCH_SLOWER
-from foundation_lab.analytics.stats.decision import Outcome
+from foundation_lab.analytics.stats.decision import Conclusion
 from foundation_lab.analytics.streams.end_to_end import have_same_figures
 from foundation_lab.analytics.streams.marking import USUAL, Thresholds, is_marked
 from foundation_lab.analytics.streams.significance import change_size
@@ -36,7 +36,7 @@ from foundation_lab.recording.work.kinds import JOURNEYS, LATENCY, MESSAGES, qua
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 
-    from foundation_lab.analytics.comparisons.effects import Effect
+    from foundation_lab.analytics.comparisons.effects import TestedChange
     from foundation_lab.analytics.comparisons.panels import Panel
     from foundation_lab.analytics.comparisons.replicates import Contrast
     from foundation_lab.analytics.comparisons.result import Change
@@ -68,7 +68,7 @@ _SAME_WITHIN: Final = 0.05
 
 
 @dataclass(frozen=True)
-class Row:
+class ChangeRow:
     """A row of the table: a stream, the part of it that started in a period, or a slice.
 
     Attributes:
@@ -111,7 +111,7 @@ class Row:
         return "" if bool(before) == bool(after) else "new" if after else "gone"
 
     @classmethod
-    def of(cls, stream: Contrast) -> Row:
+    def of(cls, stream: Contrast) -> ChangeRow:
         """Return the row of a whole stream."""
         values = stream.values
         # Open connections and work that is not yet due also accumulate, but they delay nothing.
@@ -123,7 +123,7 @@ class Row:
         return replace(row, overloads=(before, after))
 
 
-class Cell(NamedTuple):
+class MetricCell(NamedTuple):
     """One metric of one row in the table."""
 
     before: float
@@ -141,13 +141,13 @@ class Move:
         is_lost_work: Whether lower throughput means that work stopped, rather than that load fell.
     """
 
-    row: Row
+    row: ChangeRow
     metric: str
     is_tolerated: bool = False
     is_lost_work: bool = False
 
     @classmethod
-    def showing(cls, row: Row, measure: str, *, rose: bool) -> Move:
+    def showing(cls, row: ChangeRow, measure: str, *, rose: bool) -> Move:
         """Show a tested measure as its standard metric, unless that would hide the change."""
         if measure == "errors" and not row.has_outcomes:  # only stuck work counts there
             measure = "unfinished"
@@ -162,7 +162,7 @@ class Move:
         values = change.before, change.after
         if change._hides_in_median:
             metric, values = "relative_latency", (1, change.ratio)
-        return cls(Row(change.slice, change.noun, {metric: values}, change.setting), metric)
+        return cls(ChangeRow(change.slice, change.noun, {metric: values}, change.setting), metric)
 
     @property
     def values(self) -> tuple[float, float]:
@@ -212,7 +212,7 @@ class Move:
 
 
 @dataclass(frozen=True)
-class Overview:
+class ChangeTable:
     """The data behind the headline, the table and the caveats.
 
     Attributes:
@@ -235,7 +235,7 @@ class Overview:
         backdrops: Those of two single runs, or one that stands for more.
     """
 
-    rows: Sequence[Row]
+    rows: Sequence[ChangeRow]
     moves: Sequence[Move]
     doubts: Sequence[Move]
     biased: Sequence[Move]
@@ -256,14 +256,14 @@ class Overview:
     @classmethod
     def of(
         cls,
-        rows: Sequence[Row],
-        effects: Sequence[Effect],
+        rows: Sequence[ChangeRow],
+        effects: Sequence[TestedChange],
         moves: Iterable[Move],
         write: Formatter,
         declared: Collection[str] = (),
         *,
         skips: Sequence[Skip] = (),
-    ) -> Overview:
+    ) -> ChangeTable:
         """Rank the significant changes, and collect other effects that could mislead a reader."""
         moves = list(moves)
         stated = {move.gist for move in moves}
@@ -286,12 +286,12 @@ class Overview:
                 continue  # a hidden row adds no doubt to a change that is shown
             if move.gist in stated and not (effect.is_survivor_bias and move.exceeds_tolerance):
                 continue
-            is_inconclusive |= effect.outcome is Outcome.UNDECIDED
+            is_inconclusive |= effect.outcome is Conclusion.UNDECIDED
             least = max(MUCH_SLOWER, 1 + move.row.thresholds.visible)
             is_large = move.size > math.log(least) and effect.metric not in _OF_VOLUME
             if effect.is_survivor_bias:
                 biased.append(move)
-            elif effect.outcome is Outcome.UNDECIDED or is_large:
+            elif effect.outcome is Conclusion.UNDECIDED or is_large:
                 doubts.append(move)
         for found in (doubts, biased):
             found.sort(key=_larger_first)
@@ -302,7 +302,7 @@ class Overview:
         )
 
     @classmethod
-    def together(cls, parts: Sequence[Overview]) -> Overview:
+    def together(cls, parts: Sequence[ChangeTable]) -> ChangeTable:
         """Rank the changes of several settings against each other."""
         moves = largest_first((move for one in parts for move in one.moves), parts[0].declared)
         # The plot opens with the setting that changed most, and omits those that did not change.
@@ -335,7 +335,7 @@ class Overview:
         )
 
     @property
-    def table_rows(self) -> list[Row]:
+    def table_rows(self) -> list[ChangeRow]:
         """The periods, slices and streams that changed, and then the other streams."""
         return list(dict.fromkeys([*(move.row for move in self.moves), *self.rows]))
 
@@ -344,7 +344,7 @@ class Overview:
         """The standard metrics, and then any others that changed."""
         return list(dict.fromkeys([*_ALWAYS_SHOWN, *(move.metric for move in self.moves)]))
 
-    def cells(self, most_rows: int | None = None) -> dict[Row, dict[str, Cell]]:
+    def cells(self, most_rows: int | None = None) -> dict[ChangeRow, dict[str, MetricCell]]:
         """Return the cells of the table's first rows, grouped by setting."""
         significant = {(move.row, move.metric): move.values for move in self.significant}
         settings = list(dict.fromkeys(row.setting for row in self.rows))
@@ -353,14 +353,14 @@ class Overview:
             rows.sort(key=lambda row: settings.index(row.setting))
         return {
             row: {
-                metric: Cell(*values, (row, metric) in significant)
+                metric: MetricCell(*values, (row, metric) in significant)
                 for metric in metrics
                 if (values := significant.get((row, metric)) or row.values.get(metric))
             }
             for row in rows
         }
 
-    def with_slices(self) -> Overview:
+    def with_slices(self) -> ChangeTable:
         """Add the findings of the search by attributes."""
         slices = [(change, Move.of_slice(change)) for change in self.slices]
         # A tenant that has a client to itself would be listed twice, and "the others" need a first.
@@ -466,7 +466,7 @@ class Overview:
         return with_consequences(self.moves)
 
     @property
-    def overloaded(self) -> list[Row]:
+    def overloaded(self) -> list[ChangeRow]:
         """The streams that are overloaded on either side."""
         return [row for row in self.rows if any(row.overloads) and row.stream not in self.copies]
 
@@ -474,7 +474,7 @@ class Overview:
 def marked_cells(
     streams: Sequence[Contrast], confidence: float
 ) -> dict[tuple[Contrast, str], bool | None]:
-    """Return the marks that an `Overview` of some streams would show, for each defined figure.
+    """Return the marks that a `ChangeTable` of some streams would show, for each defined figure.
 
     A latency whose change may only be due to failures has ``None``.
     """
@@ -486,13 +486,13 @@ def marked_cells(
         if math.isfinite(sum(stream.values[metric]))
     }
     marks |= {(each.stream, each.metric): None for each in effects if each.is_survivor_bias}
-    moves = with_consequences(found_moves(effects, list(map(Row.of, streams))))
+    moves = with_consequences(found_moves(effects, list(map(ChangeRow.of, streams))))
     return marks | {(move.row.stream, move.metric): True for move in moves if move.row.stream}
 
 
-def found_moves(effects: Sequence[Effect], rows: Sequence[Row]) -> list[Move]:
+def found_moves(effects: Sequence[TestedChange], rows: Sequence[ChangeRow]) -> list[Move]:
     """Return the cells that show the significant effects."""
-    return [move_of(effect, rows) for effect in effects if effect.outcome is Outcome.FOUND]
+    return [move_of(effect, rows) for effect in effects if effect.outcome is Conclusion.FOUND]
 
 
 def with_consequences(moves: Sequence[Move]) -> list[Move]:
@@ -507,7 +507,7 @@ def with_consequences(moves: Sequence[Move]) -> list[Move]:
     return [*moves, *consequences]
 
 
-def move_of(effect: Effect, rows: Sequence[Row]) -> Move:
+def move_of(effect: TestedChange, rows: Sequence[ChangeRow]) -> Move:
     """Return the cell that shows an effect."""
     row = next(row for row in rows if row.stream is effect.stream)
     return Move.showing(row, effect.metric, rose=effect.rose)
@@ -530,9 +530,9 @@ def _like_any_of(moves: Iterable[Move]) -> Callable[[Move], bool]:
     return is_like_any
 
 
-def _copies_among(rows: Sequence[Row]) -> set[Contrast | None]:
+def _copies_among(rows: Sequence[ChangeRow]) -> set[Contrast | None]:
     # Split by tenant, there may be too many rows to try every pair.
-    alike: dict[tuple[str, str], list[Row]] = {}
+    alike: dict[tuple[str, str], list[ChangeRow]] = {}
     for row in rows:
         if row.stream:
             figures = (*row.values["count"], *row.values["p50"])

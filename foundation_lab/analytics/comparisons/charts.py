@@ -8,8 +8,8 @@ from foundation_lab.analytics.comparisons.figures import main_moves, usual_moves
 from foundation_lab.analytics.overview.kinds import STREAM
 
 if TYPE_CHECKING:
-    from foundation_lab.analytics.comparisons.changed_metrics import Move, Overview
-    from foundation_lab.analytics.overview.runs import Runs
+    from foundation_lab.analytics.comparisons.changed_metrics import ChangeTable, Move
+    from foundation_lab.analytics.overview.runs import ShownRuns
 
 _DRAWN_AS: Final = {
     "errors": "error_rate",
@@ -23,7 +23,7 @@ _WITHOUT_CHANGES: Final = 3
 """The charts that show that nothing changed."""
 
 
-def charted(found: Overview, runs: Runs) -> list[tuple[str, str]]:
+def charted(found: ChangeTable, runs: ShownRuns) -> list[tuple[str, str]]:
     """Return the stream and the line for each key figure, or nothing if one has no such line.
 
     An overview has no line for a route or for pooled streams, which need the comparison's own plot.

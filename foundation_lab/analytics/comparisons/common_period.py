@@ -11,7 +11,7 @@ import math
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from foundation_lab.analytics.comparisons.replicates import Profile, Work
+from foundation_lab.analytics.comparisons.replicates import RunTallies, Work
 from foundation_lab.analytics.streams.end_to_end import derived_work
 from foundation_lab.analytics.streams.ledger import items_of, ledger_of, parts_of
 from foundation_lab.analytics.streams.unfinished import unfinished_in
@@ -78,10 +78,10 @@ class Covered:
         can_fail = pair.kind not in OBSERVED
         return Work.of(self._items_of(pair), self._horizon, self.period, can_fail=can_fail)
 
-    def profile(self, pair: Pair) -> Profile:
+    def profile(self, pair: Pair) -> RunTallies:
         """Return its side of a pair, for the test over sections."""
         can_fail = pair.kind not in OBSERVED
-        return Profile.of(self._items_of(pair), self._horizon, self.period, can_fail=can_fail)
+        return RunTallies.of(self._items_of(pair), self._horizon, self.period, can_fail=can_fail)
 
     def _items_of(self, pair: Pair) -> Items:
         """Include the work of the warm-up, which counts towards throughput if it ends later."""

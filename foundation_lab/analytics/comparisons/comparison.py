@@ -8,14 +8,14 @@ from itertools import chain
 from typing import TYPE_CHECKING, Any
 
 from foundation_lab.analytics.calls.recordings import imported_if_needed
-from foundation_lab.analytics.comparisons.changed_metrics import Overview
+from foundation_lab.analytics.comparisons.changed_metrics import ChangeTable
 from foundation_lab.analytics.comparisons.criteria import MEASURES, Criteria
 from foundation_lab.analytics.comparisons.objectives import Flip, Objectives
 from foundation_lab.analytics.comparisons.populations import AFTER, NAMES, populations_of
 from foundation_lab.analytics.comparisons.result import Change, Changes
 from foundation_lab.analytics.comparisons.single_runs import TwoRuns
 from foundation_lab.analytics.comparisons.slices import changed_slices
-from foundation_lab.analytics.comparisons.steps import Side, Step
+from foundation_lab.analytics.comparisons.steps import ComparisonStep, Side
 from foundation_lab.analytics.comparisons.violations import ChangedRule, changed_rules
 from foundation_lab.analytics.comparisons.wording import on_leaders
 from foundation_lab.analytics.inputs.rows import other_work
@@ -78,7 +78,8 @@ def changes_among(
     sides = [Side.of(place, run) for place, run in enumerate(recordings.values())]
     edits = found._overview.edits if found._overview else ""
     steps = [
-        Step(sides[0], side, pair[0], edits) for side, pair in zip(sides[1:], pairs, strict=True)
+        ComparisonStep(sides[0], side, pair[0], edits)
+        for side, pair in zip(sides[1:], pairs, strict=True)
     ]
     names = list(runs) if others[1:] else NAMES
     objectives = Objectives.of_runs(dict(zip(names, recordings.values(), strict=True)), steps)
@@ -117,7 +118,9 @@ def against(found: Changes, baseline: str) -> Changes:
     return replace(found, _overview=replace(found._overview, scope=scope))
 
 
-def with_verdicts(found: Changes, steps: Sequence[Step], objectives: Objectives | None) -> Changes:
+def with_verdicts(
+    found: Changes, steps: Sequence[ComparisonStep], objectives: Objectives | None
+) -> Changes:
     """Add the objectives, rules and elected leaders. A verdict that got worse is a finding."""
     leaders = (text for step in steps if step.is_complete for text in on_leaders(step))
     rules, flips = changed_rules(steps), objectives.flips if objectives else []
@@ -267,7 +270,7 @@ def _together(results: Sequence[Changes]) -> Changes:
         noun=results[0].noun,
         private_columns=distinct("private_columns"),
         settings=every("settings"),
-        _overview=Overview.together(overviews) if overviews else None,
+        _overview=ChangeTable.together(overviews) if overviews else None,
         _thresholds=results[0]._thresholds,
         _advisories=distinct("_advisories"),
     )

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any
 from foundation_lab.analytics.comparisons.populations import NAMES
 from foundation_lab.analytics.run_names import names_in, simulated
 from foundation_lab.analytics.toolkit.wording.scope import system_of
-from foundation_lab.charts.names import Names
+from foundation_lab.charts.names import NameStyles
 from foundation_lab.documents.blocks import Context
 from foundation_lab.prose import code
 from foundation_lab.recording.events import Events
@@ -25,9 +25,9 @@ def context_of_sides(sides: Mapping[str, Any], scope: str) -> Context:
     runs = [side for side in sides.values() if isinstance(side, Events)]
     lengths = {simulated(run) if run.facts.is_simulated else "" for run in runs}
     length = lengths.pop() if len(lengths) == 1 and len(runs) == len(sides) else ""
-    names = names_in(*runs, with_resources=False) if runs else Names()
+    names = names_in(*runs, with_resources=False) if runs else NameStyles()
     if len(sides) > len(NAMES):  # charts then need the colours to tell the runs apart
-        names = Names(labels=names.labels)
+        names = NameStyles(labels=names.labels)
     return Context(system_of(sides.values()), [_roles(list(sides)), scope, length], names)
 
 

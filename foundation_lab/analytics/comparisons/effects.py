@@ -10,11 +10,11 @@ import numpy as np
 from foundation_lab.analytics.comparisons.cells import BLOCKS
 from foundation_lab.analytics.comparisons.replicates import ratio
 from foundation_lab.analytics.stats.decision import (
-    Outcome,
+    Conclusion,
     is_large_change,
     is_large_change_of_share,
 )
-from foundation_lab.analytics.streams.marking import USUAL, Mark, PairedTest, is_marked, marks_of
+from foundation_lab.analytics.streams.marking import USUAL, Marking, PairedTest, is_marked, marks_of
 from foundation_lab.analytics.streams.significance import (
     log_ratios,
     mean_effect,
@@ -23,7 +23,7 @@ from foundation_lab.analytics.streams.significance import (
 from foundation_lab.measures.durations import Batch, percentiles_of
 from foundation_lab.measures.metrics import KEY_PERCENTILES, KEY_TAILS, QUANTILES
 from foundation_lab.measures.open_figures import nearest, went
-from foundation_lab.recording.aggregates.intervals import Interval
+from foundation_lab.recording.aggregates.intervals import IntervalEstimate
 from foundation_lab.units.values import OpenFigure
 
 if TYPE_CHECKING:
@@ -57,7 +57,7 @@ _OTHER_SEED_RISK: Final = 0.004
 independent, and runs with different seeds also differ in their slow waves of load."""
 
 
-class Effect(NamedTuple):
+class TestedChange(NamedTuple):
     """The result of testing one metric of one stream for a change.
 
     Attributes:
@@ -72,7 +72,7 @@ class Effect(NamedTuple):
     metric: str
     before: float
     after: float
-    outcome: Outcome
+    outcome: Conclusion
     level: float
     is_survivor_bias: bool
 
@@ -94,7 +94,7 @@ def confidence_of_sections(confidence: float, *, is_replay: bool) -> float:
 
 def effects_of(
     streams: Sequence[Contrast], measures: Collection[str], confidence: float
-) -> list[Effect]:
+) -> list[TestedChange]:
     """Test each metric that is defined on both sides, with a correction across all tests.
 
     Journeys that are shown beside their requests mostly repeat them. So their tests are corrected
@@ -132,14 +132,14 @@ def differences(stream: Contrast, metric: str) -> Numbers:
     return log_ratios(old, new) if metric in LATENCIES else np.asarray(new - old)
 
 
-def interval_of(stream: Contrast, changes: Numbers, confidence: float = 0.95) -> Interval:
+def interval_of(stream: Contrast, changes: Numbers, confidence: float = 0.95) -> IntervalEstimate:
     """Return the mean of `differences`, with its confidence interval and p-value."""
     return mean_effect(changes, confidence, are_sections=not stream.has_seeds)
 
 
 def _tested_together(
     streams: Sequence[Contrast], measures: Collection[str], confidence: float
-) -> list[Effect]:
+) -> list[TestedChange]:
     tests = [
         (stream, _test_of(stream, metric))
         for stream in streams
@@ -171,7 +171,7 @@ def _test_of(stream: Contrast, metric: str) -> PairedTest:
     return PairedTest(metric, before, after, thresholds.visible, p_value)
 
 
-def _effect(stream: Contrast, test: PairedTest, mark: Mark, confidence: float) -> Effect:
+def _effect(stream: Contrast, test: PairedTest, mark: Marking, confidence: float) -> TestedChange:
     metric, before, after, least, p_value = test
     is_bias = is_spurious = False
     may_mislead = mark.is_marked or is_marked(metric, before, after, stream.thresholds.harm)
@@ -183,11 +183,11 @@ def _effect(stream: Contrast, test: PairedTest, mark: Mark, confidence: float) -
         # Among a dozen small clients, some p99 doubles by chance. Their work is also part of a
         # queue's, which raises its own doubts, so theirs need a test that passes on its own.
         would_count &= p_value is not None and p_value < 1 - confidence
-    outcome = Outcome.of(
+    outcome = Conclusion.of(
         is_significant=mark.is_marked and not is_spurious,
         is_large=would_count and not is_spurious and metric != "in_flight",
     )
-    return Effect(stream, metric, before, after, outcome, mark.level, is_bias)
+    return TestedChange(stream, metric, before, after, outcome, mark.level, is_bias)
 
 
 def _survivor_bias(stream: Contrast, metric: str, *, rose: bool) -> tuple[bool, bool]:

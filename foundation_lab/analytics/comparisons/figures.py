@@ -15,7 +15,7 @@ from foundation_lab.units.values import is_number
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from foundation_lab.analytics.comparisons.changed_metrics import Overview
+    from foundation_lab.analytics.comparisons.changed_metrics import ChangeTable
     from foundation_lab.analytics.comparisons.objectives import Flip
     from foundation_lab.analytics.comparisons.violations import ChangedRule
     from foundation_lab.documents.cells import Tone
@@ -33,7 +33,7 @@ _OF_VERDICTS: Final[dict[str, tuple[Tone | None, str]]] = {
 }
 
 
-def main_moves(found: Overview) -> list[Move]:
+def main_moves(found: ChangeTable) -> list[Move]:
     """Return the changes that get a figure and a chart, the worse ones first.
 
     They are those of the headline, and then one for each row and topic, so that p50, mean and p99
@@ -49,7 +49,7 @@ def main_moves(found: Overview) -> list[Move]:
     return sorted(moves, key=lambda move: not move.is_harm)
 
 
-def usual_moves(found: Overview) -> list[Move]:
+def usual_moves(found: ChangeTable) -> list[Move]:
     """Return the main metrics of the most doubtful stream, or else of the first."""
     doubts = found.doubts[:1] if found.is_inconclusive else []
     shown = [row for row in found.rows if row.stream not in found.copies]
@@ -63,7 +63,7 @@ def usual_moves(found: Overview) -> list[Move]:
     return list(dict.fromkeys([*doubts, *usual]))
 
 
-def of_simulations(found: Overview) -> list[KeyFigure]:
+def of_simulations(found: ChangeTable) -> list[KeyFigure]:
     """Return the significant changes or, if there are none, the main metrics."""
     significant = {(move.row, move.metric): move for move in reversed(found.significant)}
     figures = []

@@ -23,7 +23,7 @@ from foundation_lab.recording.work.kinds import JOURNEYS
 if TYPE_CHECKING:
     from collections.abc import Hashable, Iterable, Sequence
 
-    from foundation_lab.analytics.comparisons.effects import Effect
+    from foundation_lab.analytics.comparisons.effects import TestedChange
     from foundation_lab.analytics.comparisons.replicates import Contrast, Values
 
 _MEASURES: Final[dict[str, Any]] = {"p50": "latency", "mean": "wait"}
@@ -33,7 +33,7 @@ _SKETCH_ERROR: Final = 1.02
 """A very large sweep may round a latency up by this factor, which must not make it an outlier."""
 
 
-def finding_of(effect: Effect, *, in_model_time: bool, is_tolerated: bool = False) -> Change:
+def finding_of(effect: TestedChange, *, in_model_time: bool, is_tolerated: bool = False) -> Change:
     """Convert an effect to a `Change`."""
     stream, metric = effect.stream, effect.metric
     if metric in KEY_TAILS:
@@ -80,7 +80,7 @@ def counted_by(metric: str, values: Values, *, is_later: bool = True) -> int:
 
 def without_repeats(changes: Iterable[Change], known: Sequence[Change] = ()) -> list[Change]:
     """Drop changes that duplicate a known or earlier one, such as the tail of a slowdown."""
-    seen = Seen(known)
+    seen = ChangeIndex(known)
     kept: list[Change] = []
     for change in changes:
         if not seen.covers(change):
@@ -103,7 +103,7 @@ def without_copies(changes: Sequence[Change]) -> tuple[Change, ...]:
     return tuple(each for each in changes if each.noun != JOURNEYS.noun or not is_copy(each))
 
 
-class Seen:
+class ChangeIndex:
     """Changes, indexed so that those of a thousand tenants need not be compared in pairs.
 
     A change repeats one of its kind if they agree on the conditions that both have. So one with a
@@ -135,7 +135,7 @@ def _kind_of(change: Change) -> Hashable:
     return topic, change.setting, change.noun, change.ratio > 1
 
 
-def _outliers(effect: Effect) -> Contrast:
+def _outliers(effect: TestedChange) -> Contrast:
     """Return a stream whose p99 changed, with the fraction of slow outliers as its only metric.
 
     If the default outlier threshold does not reveal the change, the lower p99 is the threshold.

@@ -12,7 +12,13 @@ import polars as pl
 from foundation_lab.analytics.comparisons.populations import NAMES
 from foundation_lab.analytics.objectives import display
 from foundation_lab.analytics.objectives.frame import frame_of
-from foundation_lab.analytics.objectives.table import Cell, Check, ObjectiveTable, Setting, Target
+from foundation_lab.analytics.objectives.table import (
+    Check,
+    ObjectiveCell,
+    ObjectiveTable,
+    Setting,
+    Target,
+)
 from foundation_lab.analytics.toolkit.wording.phrases import with_variant
 from foundation_lab.analytics.verdicts.run_verdicts import checks_of
 from foundation_lab.prose import sentence
@@ -22,7 +28,7 @@ from foundation_lab.units.formatting import count_text, first_few
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence
 
-    from foundation_lab.analytics.comparisons.steps import Step
+    from foundation_lab.analytics.comparisons.steps import ComparisonStep
     from foundation_lab.documents.card import Card
     from foundation_lab.recording.events import Events
 
@@ -41,9 +47,9 @@ _BY_CHANCE: Final = 0.025
 class Flip(NamedTuple):
     """An objective whose verdict changed. A baseline that lacks it has a cell without runs."""
 
-    step: Step
-    before: Cell
-    after: Cell
+    step: ComparisonStep
+    before: ObjectiveCell
+    after: ObjectiveCell
 
     @property
     def is_regression(self) -> bool:
@@ -80,12 +86,14 @@ class Objectives:
     """
 
     table: ObjectiveTable = field(default_factory=lambda: ObjectiveTable([]))
-    steps: Sequence[Step] = ()
+    steps: Sequence[ComparisonStep] = ()
     keys: Sequence[pl.Series] = field(default_factory=lambda: [pl.Series(SIDE, NAMES)])
     offset: int = 0
 
     @classmethod
-    def of_runs(cls, runs: Mapping[str, Events], steps: Sequence[Step]) -> Objectives | None:
+    def of_runs(
+        cls, runs: Mapping[str, Events], steps: Sequence[ComparisonStep]
+    ) -> Objectives | None:
         """Return those of some named recordings, if any has objectives."""
         if not any(objectives_in(run.facts) for run in runs.values()):
             return None
@@ -149,7 +157,7 @@ class Objectives:
         return replace(card, headline=headline, details=details)
 
 
-def _baseline_of(target: Target, row: Mapping[Target, Cell]) -> Cell:
+def _baseline_of(target: Target, row: Mapping[Target, ObjectiveCell]) -> ObjectiveCell:
     """Return the baseline's verdict. If only its limits differ, the new ones are applied to it."""
     if target in row:
         return row[target]
@@ -157,11 +165,11 @@ def _baseline_of(target: Target, row: Mapping[Target, Cell]) -> Cell:
         is_alike = (old.metric, old.start, old.until) == (target.metric, target.start, target.until)
         if is_alike and len(cell.values) == cell.runs:
             checks = [Check(target, target.margin(value) >= 0, value) for value in cell.values]
-            return Cell(target, checks, errors=0)
-    return Cell(target, [], errors=0)
+            return ObjectiveCell(target, checks, errors=0)
+    return ObjectiveCell(target, [], errors=0)
 
 
-def _has_flipped(before: Cell, after: Cell) -> bool:
+def _has_flipped(before: ObjectiveCell, after: ObjectiveCell) -> bool:
     """Return whether a verdict changed, or clearly more runs miss it, by Fisher's exact test."""
     if not before.runs:
         return after.verdict == "missed"

@@ -20,7 +20,7 @@ from foundation_lab.units.values import SHARE
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from foundation_lab.analytics.comparisons.changed_metrics import Overview
+    from foundation_lab.analytics.comparisons.changed_metrics import ChangeTable
     from foundation_lab.analytics.comparisons.replicates import Contrast
 
 _DRAWN_AS: Final = {"stuck": "in_flight", "unfinished": "in_flight"}
@@ -50,7 +50,9 @@ class Panel:
     course: pl.DataFrame = field(repr=False, compare=False)
 
 
-def panels_of(found: Overview, course_of: Callable[[Contrast, str], pl.DataFrame]) -> list[Panel]:
+def panels_of(
+    found: ChangeTable, course_of: Callable[[Contrast, str], pl.DataFrame]
+) -> list[Panel]:
     """Return the headline's moves, and the largest of each setting, work, topic and direction.
 
     If nothing changed, return the main metrics of the most doubtful stream, or else of the first.
@@ -74,7 +76,7 @@ def panels_of(found: Overview, course_of: Callable[[Contrast, str], pl.DataFrame
     return panels
 
 
-def _behind_failures(found: Overview, moves: list[Move]) -> list[Move]:
+def _behind_failures(found: ChangeTable, moves: list[Move]) -> list[Move]:
     """Return the work in flight if only failures rose, while latency seemed to fall.
 
     Latency excludes failures, so it can fall both when load is shed and when it piles up behind

@@ -11,7 +11,11 @@ from typing import TYPE_CHECKING, Final
 import polars as pl
 
 from foundation_lab.analytics.comparisons import panels as of_streams
-from foundation_lab.analytics.comparisons.changed_metrics import METRIC_OF_MEASURE, Move, Overview
+from foundation_lab.analytics.comparisons.changed_metrics import (
+    METRIC_OF_MEASURE,
+    ChangeTable,
+    Move,
+)
 from foundation_lab.analytics.comparisons.populations import NAMES
 from foundation_lab.analytics.comparisons.redaction import for_pages
 from foundation_lab.analytics.comparisons.wording import panel_title, unit_of
@@ -21,10 +25,10 @@ from foundation_lab.charts.drawing.chart import Axis
 from foundation_lab.charts.drawing.incidents import lanes_of, lanes_of_runs, placed
 from foundation_lab.charts.drawing.timeline import Timeline
 from foundation_lab.charts.palette import BLACK, BLUE, GREY, RED
-from foundation_lab.charts.shapes.curves import Curve, Panel, Span
+from foundation_lab.charts.shapes.curves import Curve, Panel, Shading
 from foundation_lab.charts.shapes.lines import BANDS, lines
 from foundation_lab.prose import plain
-from foundation_lab.units.clock import Clock
+from foundation_lab.units.clock import WallClock
 from foundation_lab.units.formatting import plural
 
 if TYPE_CHECKING:
@@ -50,7 +54,7 @@ def _of_findings(result: Changes) -> Chart:
     if not shown:
         return empty_chart(_TITLE, " ".join(result.notes))
     in_model_time, blocks = shown[0].in_model_time, len(shown[0].blocks)
-    clock = Timeline(Clock(), in_model_time=in_model_time)
+    clock = Timeline(WallClock(), in_model_time=in_model_time)
     clock.axis = replace(clock.axis, from_zero=True)
     has_one_clock = all(each.blocks["time"].count() for each in shown)
     if not has_one_clock:
@@ -64,13 +68,13 @@ def _of_findings(result: Changes) -> Chart:
         panel = _of_slice(change, heading, is_regression=is_regression)
         if not has_one_clock:
             curves = _one_after_the_other(change, is_regression=is_regression)
-            panel = replace(panel, curves=curves, spans=[Span(0, blocks / 2)])
+            panel = replace(panel, curves=curves, spans=[Shading(0, blocks / 2)])
         panels.append(panel)
     notes = [] if changed else ["no group had a change that is large and significant"]
     return lines(_TITLE, clock, panels, notes=notes, dated_by="end")
 
 
-def _of_simulations(result: Changes, found: Overview) -> Chart:
+def _of_simulations(result: Changes, found: ChangeTable) -> Chart:
     """Return a panel for each metric that moved most and for each slice, the headline's first."""
     write = found.write
     panels = [
@@ -80,7 +84,9 @@ def _of_simulations(result: Changes, found: Overview) -> Chart:
     for change in found.slices:
         move = Move.of_slice(change)
         panel = _of_slice(change, panel_title(move, write), is_regression=change.is_regression)
-        panels.append((move, replace(panel, spans=[Span(*change.period)] if change.period else [])))
+        panels.append(
+            (move, replace(panel, spans=[Shading(*change.period)] if change.period else []))
+        )
     if not panels:
         return empty_chart(_TITLE, plain(result.headline))
     leading = list(map(_subject, found.leading))
@@ -118,7 +124,7 @@ def _of_stream(panel: of_streams.Panel, *, has_regression: bool) -> Panel:
             replace(side, interval=(course[f"{name}_low"], course[f"{name}_high"]), is_filled=False)
             for side, name in zip(sides, NAMES, strict=True)
         ]
-    spans = [Span(*period)] if period else []
+    spans = [Shading(*period)] if period else []
     # The heading names the metric, unless another one is drawn in its place.
     quantity = "" if panel.metric == panel.move.metric else column_label(panel.metric)
     return Panel(panel.text, unit_of(panel.metric), sides, quantity=quantity, spans=spans)

@@ -24,7 +24,7 @@ from foundation_lab.recording.work.kinds import MESSAGES
 if TYPE_CHECKING:
     from collections.abc import Collection, Hashable, Iterable, Sequence
 
-    from foundation_lab.analytics.comparisons.changed_metrics import Move, Row
+    from foundation_lab.analytics.comparisons.changed_metrics import ChangeRow, Move
 
 FAILURES: Final = frozenset({"error_rate", "errors", "stuck", "unfinished"})
 
@@ -137,7 +137,7 @@ def most_work_affected(moves: Sequence[Move]) -> Move:
     rivals = [move for move in moves if concern_of(move) is concern]
     if concern < Concern.HARM:
         return rivals[0]
-    amounts: dict[Row, float] = defaultdict(float)
+    amounts: dict[ChangeRow, float] = defaultdict(float)
     for move in rivals:
         if (amount := _work_affected(move, concern)) > 0:
             amounts[move.row] = max(amounts[move.row], amount)

@@ -89,7 +89,7 @@ class Work(NamedTuple):
         return cls(run, run if assumed is known else replace(run, streams={"": assumed}))
 
 
-class Profile(NamedTuple):
+class RunTallies(NamedTuple):
     """The tallies of one stream in one run, which a sweep's worker can send back.
 
     Attributes:
@@ -107,7 +107,9 @@ class Profile(NamedTuple):
     exact: Mapping[str, float] = {}
 
     @classmethod
-    def of_totals(cls, totals: Client, latencies: Sample | None, *, has_backlog: bool) -> Profile:
+    def of_totals(
+        cls, totals: Client, latencies: Sample | None, *, has_backlog: bool
+    ) -> RunTallies:
         """Return what a sweep stores of a stream, which has no sections."""
         run = Replicate({"": totals.tally(latencies)}, (0.0, totals.seconds))
         figures = {name: totals.figure(name) for name in KEY_PERCENTILES}
@@ -127,7 +129,7 @@ class Profile(NamedTuple):
         *,
         can_fail: bool = True,
         is_sketched: bool = False,
-    ) -> Profile:
+    ) -> RunTallies:
         """Tally the items of a stream. `can_fail` is as for `Work.of`."""
         first, last = selected = selected or horizon
         work = Work.of(items, horizon, selected, can_fail=can_fail)
@@ -168,7 +170,7 @@ class Contrast:
     noun: str
     slice: str
     conditions: Mapping[str, str]
-    sides: tuple[Sequence[Profile], Sequence[Profile]]
+    sides: tuple[Sequence[RunTallies], Sequence[RunTallies]]
     setting: str = ""
     has_seeds: bool = False
     only: Metric | None = None
@@ -226,7 +228,7 @@ class Contrast:
     def _after(self) -> _Side:
         return self._measured(self.sides[1])
 
-    def _measured(self, side: Sequence[Profile]) -> _Side:
+    def _measured(self, side: Sequence[RunTallies]) -> _Side:
         seeds = [seed.work for seed in side]
         (pooled,) = figures_of(seeds, None, self.metrics).rows
         periods = None if self.has_seeds else side[0].sections

@@ -23,7 +23,7 @@ from foundation_lab.documents.result import Result
 from foundation_lab.measures.open_figures import with_bounds
 from foundation_lab.prose import plain
 from foundation_lab.recording.work.kinds import LATENCY, quantity_of
-from foundation_lab.units.clock import Clock
+from foundation_lab.units.clock import WallClock
 from foundation_lab.units.formatting import (
     SECOND,
     count_text,
@@ -35,7 +35,7 @@ from foundation_lab.units.formatting import (
 from foundation_lab.units.values import SHARE, Formatter, OpenFigure
 
 if TYPE_CHECKING:
-    from foundation_lab.analytics.comparisons.changed_metrics import Overview
+    from foundation_lab.analytics.comparisons.changed_metrics import ChangeTable
     from foundation_lab.analytics.comparisons.criteria import Measure
     from foundation_lab.analytics.overview.result import Overview as OverviewOfRuns
     from foundation_lab.charts.drawing.chart import Chart
@@ -272,7 +272,7 @@ class Changes(Result):
     private_columns: tuple[str, ...] = field(default=(), kw_only=True)
     replay: Replay | None = field(default=None, kw_only=True)
     settings: tuple[str, ...] = field(default=(), kw_only=True)
-    _overview: Overview | None = field(default=None, kw_only=True, compare=False)
+    _overview: ChangeTable | None = field(default=None, kw_only=True, compare=False)
     _error_rates: tuple[float | None, ...] = field(default=(), kw_only=True, compare=False)
     _objectives: Objectives | None = field(default=None, kw_only=True, compare=False)
     _advisories: tuple[str, ...] = field(default=(), kw_only=True, compare=False)
@@ -334,7 +334,7 @@ class Changes(Result):
         return frame if self.settings else frame.drop("setting")
 
     @property
-    def _displayed(self) -> Overview | None:
+    def _displayed(self) -> ChangeTable | None:
         return self._overview and self._overview.with_slices()
 
     @property
@@ -342,7 +342,9 @@ class Changes(Result):
         if self._overview is not None:
             return self._overview.write
         # With a unit on its clock, a formatter writes a low rate per hour or per day.
-        return Formatter(Clock(unit=SECOND), any(change.in_model_time for change in self.overall))
+        return Formatter(
+            WallClock(unit=SECOND), any(change.in_model_time for change in self.overall)
+        )
 
     @cached_property
     def _card(self) -> Card:

@@ -96,7 +96,7 @@ def least_change(measure: str, thresholds: Thresholds = USUAL) -> float:
     return (own | _LEAST_CHANGE)[measure]
 
 
-class Search:
+class SliceSearch:
     """The search for one measure.
 
     Args:

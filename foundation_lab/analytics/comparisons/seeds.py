@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 import numpy as np
 
 from foundation_lab.analytics.comparisons.cells import NO_VALUE
-from foundation_lab.analytics.comparisons.changed_metrics import Overview, Row, found_moves
+from foundation_lab.analytics.comparisons.changed_metrics import ChangeRow, ChangeTable, found_moves
 from foundation_lab.analytics.comparisons.effects import (
     PART_OF,
     confidence_of_sections,
@@ -27,11 +27,11 @@ from foundation_lab.analytics.comparisons.findings import (
 )
 from foundation_lab.analytics.comparisons.panels import course_over_seeds, panels_of
 from foundation_lab.analytics.comparisons.populations import NAMES
-from foundation_lab.analytics.comparisons.replicates import Contrast, Profile
+from foundation_lab.analytics.comparisons.replicates import Contrast, RunTallies
 from foundation_lab.analytics.comparisons.result import Changes
 from foundation_lab.analytics.comparisons.skipped_steps import reach_in, skips_between
 from foundation_lab.analytics.fault_effects.comparison import MOST_GROUPS
-from foundation_lab.analytics.stats.decision import Outcome
+from foundation_lab.analytics.stats.decision import Conclusion
 from foundation_lab.analytics.streams.end_to_end import (
     derived_name,
     derived_work,
@@ -58,9 +58,9 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 
     from foundation_lab.analytics.comparisons.criteria import Criteria
-    from foundation_lab.analytics.comparisons.effects import Effect
+    from foundation_lab.analytics.comparisons.effects import TestedChange
     from foundation_lab.analytics.comparisons.skipped_steps import Skip
-    from foundation_lab.analytics.comparisons.steps import Step
+    from foundation_lab.analytics.comparisons.steps import ComparisonStep
     from foundation_lab.analytics.inputs.runs import Sweep
     from foundation_lab.analytics.streams.marking import Thresholds
     from foundation_lab.analytics.toolkit.subjects import Subject
@@ -74,7 +74,7 @@ class _Stream(NamedTuple):
 
     words: str
     noun: str
-    profile: Profile
+    profile: RunTallies
     is_end_to_end: bool = False
     is_shown: bool = True
     replaces: tuple[Any, ...] | None = None
@@ -88,7 +88,7 @@ class _OfRun(NamedTuple):
     """
 
     streams: dict[tuple[Any, ...], _Stream]
-    no_work: Profile
+    no_work: RunTallies
     reach: Mapping[str, Reach]
     is_seconds: bool
     parts: Mapping[str, _OfRun] = {}
@@ -96,7 +96,7 @@ class _OfRun(NamedTuple):
 
 def across_seeds(
     sweeps: Sequence[Sweep],
-    steps: Sequence[Step],
+    steps: Sequence[ComparisonStep],
     by: str | Sequence[str] | None,
     criteria: Criteria,
 ) -> Changes:
@@ -132,9 +132,11 @@ def across_seeds(
 
     is_seconds = all(run.is_seconds for runs in later.values() for run in runs.values())
     write = replace(scope.write, in_model_time=scope.write.in_model_time or not is_seconds)
-    rows = list(map(Row.of, dict.fromkeys([*streams, *(each.stream for each in effects)])))
+    rows = list(map(ChangeRow.of, dict.fromkeys([*streams, *(each.stream for each in effects)])))
     overview = replace(
-        Overview.of(rows, effects, found_moves(effects, rows), write, scope.leading, skips=skips),
+        ChangeTable.of(
+            rows, effects, found_moves(effects, rows), write, scope.leading, skips=skips
+        ),
         edits=steps[0].edits,
         scope=_basis(counts, surveys),
         run_cautions=_cautions(surveys),
@@ -207,17 +209,19 @@ def _shared_attributes(pairs: Sequence[tuple[_OfRun, _OfRun]]) -> list[str]:
     return [name for name in first if all(name in parts for parts in others)]
 
 
-def _hidden_harm(of_parts: Sequence[Effect], of_streams: Sequence[Effect]) -> list[Effect]:
+def _hidden_harm(
+    of_parts: Sequence[TestedChange], of_streams: Sequence[TestedChange]
+) -> list[TestedChange]:
     """Return the harm to single tenants that the rows of whole streams would hide.
 
     If 2 % of the jobs take three times as long, the queue's p50 hardly moves. A tenant that only
     shares the change of its stream, or is a whole client, adds nothing but false alarms.
     """
 
-    def size(effect: Effect) -> float:
+    def size(effect: TestedChange) -> float:
         return change_size(effect.metric, effect.before, effect.after)
 
-    def is_shown_by(whole: Effect, part: Effect) -> bool:
+    def is_shown_by(whole: TestedChange, part: TestedChange) -> bool:
         if (whole.metric, whole.stream.setting) != (part.metric, part.stream.setting):
             return False
         if whole.stream.conditions[STREAM] == part.stream.conditions[STREAM]:
@@ -227,20 +231,22 @@ def _hidden_harm(of_parts: Sequence[Effect], of_streams: Sequence[Effect]) -> li
     return [
         part
         for part in of_parts
-        if part.outcome is Outcome.FOUND and part.metric != "rate"
+        if part.outcome is Conclusion.FOUND and part.metric != "rate"
         if part.rose and part.exceeds_tolerance and not part.is_survivor_bias
         if not any(is_shown_by(whole, part) for whole in of_streams)
     ]
 
 
-def _profile_in(run: _OfRun, key: tuple[Any, ...]) -> Profile:
+def _profile_in(run: _OfRun, key: tuple[Any, ...]) -> RunTallies:
     return run.streams[key].profile if key in run.streams else run.no_work
 
 
-def _result(streams: Sequence[Contrast], effects: Sequence[Effect], write: Formatter) -> Changes:
+def _result(
+    streams: Sequence[Contrast], effects: Sequence[TestedChange], write: Formatter
+) -> Changes:
     record = partial(finding_of, in_model_time=write.in_model_time)
-    found = [effect for effect in effects if effect.outcome is Outcome.FOUND]
-    doubtful = [effect for effect in effects if effect.outcome is Outcome.UNDECIDED]
+    found = [effect for effect in effects if effect.outcome is Conclusion.FOUND]
+    doubtful = [effect for effect in effects if effect.outcome is Conclusion.UNDECIDED]
     of_parts = [record(effect) for effect in found if effect.stream not in streams]
     of_streams = [record(effect) for effect in found if effect.stream in streams]
     findings = [*without_repeats(of_parts), *without_repeats(of_streams)]
@@ -283,7 +289,7 @@ def _of_run(source: Source, runs: int) -> _OfRun:
     period, run = source.scope.period, source.data
     is_large = runs * sum(map(len, source.work.values())) > MOST_ITEMS
     profile = partial(
-        Profile.of, horizon=source.horizon or period, selected=period, is_sketched=is_large
+        RunTallies.of, horizon=source.horizon or period, selected=period, is_sketched=is_large
     )
     streams = {
         subject.label.key: _of_subject(subject, source.scope.keys, profile)
@@ -308,7 +314,9 @@ def _telling_attributes(run: Events) -> list[str]:
     return [name for name in names if 1 < len(values_of_attribute(run, name)) <= MOST_GROUPS]
 
 
-def _of_subject(subject: Subject, keys: Sequence[str], profile: Callable[..., Profile]) -> _Stream:
+def _of_subject(
+    subject: Subject, keys: Sequence[str], profile: Callable[..., RunTallies]
+) -> _Stream:
     if (stream := subject.stream) is not None:
         own = profile(stream.items, can_fail=stream.kind not in OBSERVED)
         part = _Stream(stream.words, stream.noun, own, title=subject.label.title)
@@ -325,7 +333,7 @@ def _of_subject(subject: Subject, keys: Sequence[str], profile: Callable[..., Pr
 
 
 def _end_to_end(
-    run: Events, profile: Callable[..., Profile]
+    run: Events, profile: Callable[..., RunTallies]
 ) -> Iterator[tuple[tuple[Any, ...], _Stream]]:
     """Yield even those that the analyses do not show, since the other side's may be shown."""
     derived = derived_work(run)

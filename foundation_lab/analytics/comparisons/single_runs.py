@@ -17,19 +17,19 @@ from typing import Final
 import numpy as np
 import polars as pl
 
-from foundation_lab.analytics.comparisons.changed_metrics import Overview, move_of
+from foundation_lab.analytics.comparisons.changed_metrics import ChangeTable, move_of
 from foundation_lab.analytics.comparisons.common_period import Covered, common_period
 from foundation_lab.analytics.comparisons.criteria import Criteria
 from foundation_lab.analytics.comparisons.effects import (
     LATENCIES,
     PART_OF,
-    Effect,
+    TestedChange,
     confidence_of_sections,
     effects_of,
     least_change,
 )
 from foundation_lab.analytics.comparisons.findings import (
-    Seen,
+    ChangeIndex,
     counted_by,
     finding_of,
     without_copies,
@@ -57,7 +57,7 @@ from foundation_lab.analytics.fault_effects.episodes import Occurrence
 from foundation_lab.analytics.fault_effects.ignored_failures import clearly_more, failed_calls
 from foundation_lab.analytics.fault_effects.shifts import Shift, are_equal_until, shifts_of
 from foundation_lab.analytics.stats.autocorrelation import BATCHES
-from foundation_lab.analytics.stats.decision import Outcome
+from foundation_lab.analytics.stats.decision import Conclusion
 from foundation_lab.analytics.streams.end_to_end import is_derived, leading_streams
 from foundation_lab.analytics.streams.stream_names import is_attribute
 from foundation_lab.analytics.streams.streams import streams_of
@@ -136,7 +136,7 @@ class TwoRuns:
         self._delays = [shift for shift in shifts if shift.measure in DELAYS]
         self.shifts = [shift for shift in shifts if PART_OF[shift.measure] in measures]
 
-    def _tested(self, streams: Mapping[Contrast, Pair]) -> list[Effect]:
+    def _tested(self, streams: Mapping[Contrast, Pair]) -> list[TestedChange]:
         effects = effects_of(list(streams), self._measures, self._confidence)
         return [effect for effect in effects if not _is_of_mix(effect, streams[effect.stream])]
 
@@ -258,7 +258,7 @@ class TwoRuns:
             usual, failed = (failed_calls(run, *self.period) for run in self.runs)
             overview = replace(overview, ignored_failures=clearly_more(failed, usual))
         drawn = [change for change in slices if not self._repeats(change, shifts)]
-        drawn = list(filterfalse(Seen(of_parts).covers, drawn))
+        drawn = list(filterfalse(ChangeIndex(of_parts).covers, drawn))
         overview = replace(overview, slices=drawn)
         return replace(
             searched,
@@ -291,7 +291,7 @@ class TwoRuns:
             return any(slice_of(pair)[0] == change.slice for pair in one_sided)
         return any(pair.kind.noun == change.noun for pair in self._end_to_end)
 
-    def _lasting_effects(self, remixed: str | None) -> list[tuple[Effect, bool]]:
+    def _lasting_effects(self, remixed: str | None) -> list[tuple[TestedChange, bool]]:
         """Return each significant effect and whether it is tolerated; those that are come last.
 
         Neither the latency of the `remixed` kind of work, whose clients chose other routes, nor the
@@ -304,19 +304,19 @@ class TwoRuns:
             and are_equal_until([*self.pairs, *self._end_to_end], onset)
         )
 
-        def is_tolerated(effect: Effect) -> bool:
+        def is_tolerated(effect: TestedChange) -> bool:
             return (
                 not effect.exceeds_tolerance
                 or (effect.stream.noun == remixed and effect.metric in LATENCIES)
                 or (is_of_faults and bool(self._own_faults[effect.rose]))
             )
 
-        found = [effect for effect in self._effects if effect.outcome is Outcome.FOUND]
+        found = [effect for effect in self._effects if effect.outcome is Conclusion.FOUND]
         return [(effect, is_tolerated(effect)) for effect in sorted(found, key=is_tolerated)]
 
     def _overview(
-        self, shifts: Sequence[Shift], lasting: Sequence[tuple[Effect, bool]]
-    ) -> Overview:
+        self, shifts: Sequence[Shift], lasting: Sequence[tuple[TestedChange, bool]]
+    ) -> ChangeTable:
         rows = self._table.rows
         moves = [
             replace(move, is_lost_work=self._has_lost_work(shift))
@@ -334,7 +334,7 @@ class TwoRuns:
         seeds = f"seed {first}" if self._is_replay else f"seeds {first} and {second}"
         skips = skips_in_runs(*self.runs, self._setting) if moves else []
         return replace(
-            Overview.of(rows, self._effects, moves, write, declared, skips=skips),
+            ChangeTable.of(rows, self._effects, moves, write, declared, skips=skips),
             edits=changed_settings(*self.runs) if self._is_replay and not self._setting else "",
             scope=", ".join(filter(None, [seeds * self._has_seeds, self._span(write)])),
             backdrops=tuple(filter(None, map(backdrop_of, self.runs))),
@@ -522,7 +522,7 @@ def merged(of_streams: Sequence[Change], slices: Sequence[Change]) -> tuple[Chan
     return tuple(sorted(findings, key=lambda each: (not each.is_regression, -_size(each))))
 
 
-def _is_of_mix(effect: Effect, pair: Pair) -> bool:
+def _is_of_mix(effect: TestedChange, pair: Pair) -> bool:
     """Return whether the latency of pooled streams changed only with their mix."""
     if effect.metric not in LATENCIES:
         return False

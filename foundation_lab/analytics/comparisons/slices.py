@@ -17,7 +17,7 @@ from foundation_lab.analytics.comparisons.result import GROSS_MOVE, Change, Chan
 from foundation_lab.analytics.comparisons.search import (
     MAX_CONDITIONS,
     Estimate,
-    Search,
+    SliceSearch,
     least_change,
 )
 from foundation_lab.measures.durations import percentiles_of
@@ -77,7 +77,7 @@ class _Comparison:
                 self._notes.append(f"Not compared: {measure}; it needs {lacking} on both sides.")
             return
         least = least_change(measure, self._thresholds)
-        search = Search(self._cells, measure, least, self._error_rate, self._lengths)
+        search = SliceSearch(self._cells, measure, least, self._error_rate, self._lengths)
         whole = search.estimate((), self._everything)
         if whole is None:
             needed = f"{FEWEST} {plural(self._sides.noun)}"

@@ -40,7 +40,7 @@ class Side:
         return cls(place, [facts.defects], facts._rules, [run.counts], not ends_early(facts))
 
 
-class Step(NamedTuple):
+class ComparisonStep(NamedTuple):
     """One comparison. `setting` is as in `Change`, and `edits` says what else was changed."""
 
     before: Side

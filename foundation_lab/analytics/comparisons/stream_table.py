@@ -10,7 +10,7 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.analytics.comparisons.cells import NO_VALUE
-from foundation_lab.analytics.comparisons.changed_metrics import Move, Row
+from foundation_lab.analytics.comparisons.changed_metrics import ChangeRow, Move
 from foundation_lab.analytics.comparisons.effects import LATENCIES
 from foundation_lab.analytics.comparisons.populations import NAMES
 from foundation_lab.analytics.comparisons.replicates import Contrast, figures_of, ratio, values_of
@@ -57,7 +57,7 @@ class StreamTable:
         for pair, _, replaces_requests in end_to_end:
             stream = self._contrast(derived_name(pair.kind, pair.group, taken), pair)
             self.pairs[replace(stream, replaces_requests=replaces_requests)] = pair
-        self.rows = [Row.of(stream) for stream in self.pairs]
+        self.rows = [ChangeRow.of(stream) for stream in self.pairs]
         # If one stream replaced another, only their pooled work has a value on both sides.
         self._replaced = {
             self._contrast(f"all {pair.kind.plural}", pair): pair
@@ -79,7 +79,7 @@ class StreamTable:
                     self._contrast(name, pair), replaces_requests=stream.replaces_requests
                 )
                 self.pairs[part] = pair
-        self.rows = [Row.of(stream) for stream in self.pairs]
+        self.rows = [ChangeRow.of(stream) for stream in self.pairs]
 
     def moves(self, shift: Shift) -> Iterator[Move]:
         """Yield the cells that show a shift, in each stream that it concerns."""
@@ -92,7 +92,9 @@ class StreamTable:
             if shift.pair.group in {None, pair.group} and shift.pair.where in {(), pair.where}
         ]
         if shift.measure in DELAYS:
-            pooled = [Row.of(one) for one, pair in self._replaced.items() if pair is shift.pair]
+            pooled = [
+                ChangeRow.of(one) for one, pair in self._replaced.items() if pair is shift.pair
+            ]
             rows = pooled or [row for row in rows if not row.presence] or rows
         rose = shift.is_harm != (shift.measure == "rate")
         for whole in [row for row in rows if shift.shows_in(self._pair_of(row.stream))] or rows:
@@ -146,7 +148,7 @@ class StreamTable:
         assert stream is not None  # noqa: S101  (only the row of a slice has none)
         return self.pairs[stream] if stream in self.pairs else self._replaced[stream]
 
-    def _during(self, whole: Row, period: tuple[float, float]) -> Row:
+    def _during(self, whole: ChangeRow, period: tuple[float, float]) -> ChangeRow:
         pair = self._pair_of(whole.stream)
         before, after = ([run.work(pair)] for run in self._runs)
         (values,) = values_of(before, after, [period])
@@ -182,7 +184,7 @@ def slice_of(pair: Pair) -> tuple[str, dict[str, str]]:
     return label, {pair.kind.group_noun: pair.group}
 
 
-def _unless_throughout(moves: list[Move], whole: Row, *, rose: bool) -> list[Move]:
+def _unless_throughout(moves: list[Move], whole: ChangeRow, *, rose: bool) -> list[Move]:
     """Show the whole run instead of a period whose largest change is about the same overall."""
     if not moves:
         return moves
@@ -192,7 +194,7 @@ def _unless_throughout(moves: list[Move], whole: Row, *, rose: bool) -> list[Mov
     return _delays(whole, rose=rose) if is_alike else moves
 
 
-def _delays(row: Row, *, rose: bool) -> list[Move]:
+def _delays(row: ChangeRow, *, rose: bool) -> list[Move]:
     """Return the statistics of latency that show a delay, or else the mean wait."""
     least = math.log1p(row.thresholds.harm)
     moves = [move for metric in LATENCIES if (move := Move(row, metric)).went(up=rose)]

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from foundation_lab.analytics.comparisons import figures, wording
-from foundation_lab.analytics.comparisons.changed_metrics import METRIC_OF_MEASURE, Move, Row
+from foundation_lab.analytics.comparisons.changed_metrics import METRIC_OF_MEASURE, ChangeRow, Move
 from foundation_lab.analytics.comparisons.search import least_change
 from foundation_lab.documents.card import Card
 from foundation_lab.documents.table import Column, Table
@@ -96,7 +96,7 @@ def _as_measured(change: Change) -> Move:
     """Return a change with its medians, even if they hide it."""
     metric = METRIC_OF_MEASURE.get(change.measure, change.measure)
     values = {metric: (change.before, change.after)}
-    return Move(Row(change.slice, change.noun, values, change.setting), metric)
+    return Move(ChangeRow(change.slice, change.noun, values, change.setting), metric)
 
 
 def _table(result: Changes, changes: list[Change], write: Formatter) -> Table:

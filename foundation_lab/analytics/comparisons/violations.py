@@ -13,7 +13,7 @@ from foundation_lab.units.formatting import count_text
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence
 
-    from foundation_lab.analytics.comparisons.steps import Side, Step
+    from foundation_lab.analytics.comparisons.steps import ComparisonStep, Side
     from foundation_lab.recording.manifest.schema import Defect
 
 
@@ -28,7 +28,7 @@ class ChangedRule(NamedTuple):
     """The share of the later runs that violate it."""
 
 
-def changed_rules(steps: Iterable[Step]) -> tuple[ChangedRule, ...]:
+def changed_rules(steps: Iterable[ComparisonStep]) -> tuple[ChangedRule, ...]:
     """Return the new violations, and then those that are gone.
 
     The side without the violation must be complete, or it may have ended before that could happen.
@@ -71,7 +71,7 @@ def _in_text(rule: str) -> str:
     return rule[0].lower() + rule[1:]
 
 
-def _changes(step: Step) -> Iterator[ChangedRule]:
+def _changes(step: ComparisonStep) -> Iterator[ChangedRule]:
     before, after = _violations(step.before.defects), _violations(step.after.defects)
     count = len(step.after.defects)
     if (with_bugs := _runs_with_bugs(step.after)) and not _runs_with_bugs(step.before):

@@ -25,9 +25,9 @@ from foundation_lab.units.values import COUNT, NUMBER, SHARE, TEXT
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
-    from foundation_lab.analytics.comparisons.changed_metrics import Overview, Row
+    from foundation_lab.analytics.comparisons.changed_metrics import ChangeRow, ChangeTable
     from foundation_lab.analytics.comparisons.skipped_steps import Skip
-    from foundation_lab.analytics.comparisons.steps import Step
+    from foundation_lab.analytics.comparisons.steps import ComparisonStep
     from foundation_lab.documents.cells import Tone
     from foundation_lab.units.values import Formatter
 
@@ -44,7 +44,7 @@ _OTHERS: Final = {
 """The name and unit of each metric that gets a column only if it changed."""
 
 
-def headline(found: Overview, *, is_identical: bool) -> str:
+def headline(found: ChangeTable, *, is_identical: bool) -> str:
     """Describe the most important change and, if there is a trade-off, its other side."""
     named = found.leading
     if skip := found.leading_skip:
@@ -76,7 +76,7 @@ def headline(found: Overview, *, is_identical: bool) -> str:
     return sentence(phrases.with_variant(phrase, text))
 
 
-def harm_in(found: Overview, setting: str) -> str:
+def harm_in(found: ChangeTable, setting: str) -> str:
     """Return a clause on a setting's lost work or regression, or an empty string if it has none."""
     own = replace(
         found,
@@ -106,7 +106,7 @@ def clause(move: Move, write: Formatter, *, is_named: bool = True) -> str:
     return f"{subject_of(row) if is_named else 'its'} {name} {change}{period}"
 
 
-def subject_of(row: Row) -> str:
+def subject_of(row: ChangeRow) -> str:
     """Return the word before a metric: a name, or ``overall`` for all the rows of a log."""
     if row.stream is None and row.name == f"all {plural(row.noun)}":
         return "overall"
@@ -128,7 +128,7 @@ def panel_title(move: Move, write: Formatter) -> str:
     return plain(with_setting(move.row.setting, clause(move, write)))
 
 
-def table(found: Overview) -> Table:
+def table(found: ChangeTable) -> Table:
     """Return a row for each stream, and for each period or slice that changed."""
     cells = {row: own for row, own in found.cells().items() if row.stream not in found.copies}
     shown = found.cells(_MOST_ROWS)
@@ -142,7 +142,7 @@ def table(found: Overview) -> Table:
     significant = {(move.row, move.metric): move for move in reversed(found.significant)}
     undecided = {(move.row, move.metric) for move in found.doubts} - significant.keys()
 
-    def cell(row: Row, metric: str) -> Change | Remarked | str:
+    def cell(row: ChangeRow, metric: str) -> Change | Remarked | str:
         if (move := significant.get((row, metric))) is not None:
             return cell_of(move, found.tone_of(move), is_significant=True)
         if metric not in cells[row]:
@@ -184,12 +184,12 @@ def legend(*, has_significant: bool, has_undecided: bool) -> str:
     return "; ".join(filter(None, ["before → after", *marks]))
 
 
-def period_suffix(row: Row, write: Formatter) -> str:
+def period_suffix(row: ChangeRow, write: Formatter) -> str:
     """Return the text that follows a stream's name if its row covers only part of the run."""
     return f", {write.span(*row.period)}" if row.period else ""
 
 
-def footer(found: Overview) -> list[str]:
+def footer(found: ChangeTable) -> list[str]:
     """Return the clauses on the method."""
     has_failures = any(count > 0 for row in found.rows for count in row.values["failed"])
     return [
@@ -208,7 +208,7 @@ def on_ignored_failures(counts: Mapping[str, int]) -> list[str]:
     return [f"{first_few(texts, 3)} failed, but {reason}"] if texts else []
 
 
-def on_leaders(step: Step) -> tuple[str, ...]:
+def on_leaders(step: ComparisonStep) -> tuple[str, ...]:
     """Return how many leaders were elected, if any were.
 
     A member that is refused its pre-votes fails many elections, and thus prevents new leaders.
@@ -222,7 +222,7 @@ def on_leaders(step: Step) -> tuple[str, ...]:
     return (with_setting(step.setting, f"elected leaders{' per run' * (len(new) > 1)}: {means}"),)
 
 
-def cautions(found: Overview) -> list[str]:
+def cautions(found: ChangeTable) -> list[str]:
     """Return the reasons why numbers in the table may mislead."""
     notes = list(found.run_cautions)
     for move in found.biased[:1]:
@@ -248,11 +248,11 @@ def cautions(found: Overview) -> list[str]:
     return notes + on_cut_off_work(list(dict.fromkeys(leftovers)))
 
 
-def _sides(row: Row) -> tuple[str, str]:
+def _sides(row: ChangeRow) -> tuple[str, str]:
     return "in the baseline", f"with {code(row.setting)}" if row.setting else "after the change"
 
 
-def _new_and_gone(found: Overview, setting: str, named: Sequence[Move]) -> list[str]:
+def _new_and_gone(found: ChangeTable, setting: str, named: Sequence[Move]) -> list[str]:
     """Return clauses on the streams that only one side has, unless the headline states that."""
     stated = {move.row.name for move in named if move.metric in {"throughput", "rate"}}
     rows = [row for row in found.rows if row.setting == setting and row.name not in stated]

@@ -1,7 +1,8 @@
 """The one comparison of two runs of a model.
 
-`compare` pairs the work of two ledgers. A `Pair` gives the `Difference` of a measure, for the whole
-runs or for any periods. Swapping the runs changes the sign of each difference, and nothing else.
+`compare` pairs the work of two ledgers. A `Pair` gives the `MeasurePair` of a measure, for the
+whole runs or for any periods. Swapping the runs changes the sign of each difference, and nothing
+else.
 
 Once a change has altered the order of random draws, the runs differ by chance, too. This noise is
 taken from the calmer run, which is the better one by that measure. Items that began at the same
@@ -85,7 +86,7 @@ class RunningTotals(NamedTuple):
         return last - first, self.sums[last] - self.sums[first]
 
 
-class Difference(NamedTuple):
+class MeasurePair(NamedTuple):
     """A measure in two runs, and the standard deviation that chance gives to its change.
 
     Each field has one entry for each period; a value is NaN if no work of its run counts there.
@@ -224,7 +225,7 @@ class Pair:
         before, after = (run.begun_in(start, end) for run in self.runs)
         return replace(self, before=before, after=after, part_of=self.whole)
 
-    def overall(self, measure: Measure) -> Difference:
+    def overall(self, measure: Measure) -> MeasurePair:
         """Return the difference of the whole runs, which may have different lengths."""
         return self.within(measure, *WHOLE_RUN)
 
@@ -235,7 +236,7 @@ class Pair:
         _, (before, after) = self._measured(measure, starts, ends)
         return before, after
 
-    def within(self, measure: Measure, starts: np.ndarray, ends: np.ndarray) -> Difference:
+    def within(self, measure: Measure, starts: np.ndarray, ends: np.ndarray) -> MeasurePair:
         """Return the differences of the work that began in each of several periods."""
         counts, (before, after) = self._measured(measure, starts, ends)
         if measure == "rate":
@@ -244,7 +245,7 @@ class Pair:
         if measure == "wait":  # waits vary more in busy times, and less in quiet ones
             level = np.fmax(np.minimum(before, after), self._usual_wait)
             deviation *= level / self.whole._usual_wait
-        return Difference(before, after, deviation)
+        return MeasurePair(before, after, deviation)
 
     def values(self, measure: Measure, items: Items) -> tuple[np.ndarray, np.ndarray]:
         """Return the starts of the items that a measure counts, and its value for each."""
@@ -310,7 +311,7 @@ class Pair:
         seconds = [ends.clip(*horizon) - starts.clip(*horizon) for horizon in self.horizons]
         return np.asarray(np.maximum(seconds, ROUNDING))
 
-    def _of_rates(self, counts: np.ndarray, seconds: np.ndarray) -> Difference:
+    def _of_rates(self, counts: np.ndarray, seconds: np.ndarray) -> MeasurePair:
         before, after = counts / seconds
         # A run may have more work overall because it caught up after a pause. That is no noise.
         own, other = self.whole._dispersions_of_arrivals
@@ -321,7 +322,7 @@ class Pair:
         rate = (before + after) / 2 if is_same_period else np.maximum(before, after)
         of_chance = dispersion * rate / seconds
         of_edges = 1 / 12 / seconds**2  # even regular arrivals are rounded to whole items
-        return Difference(before, after, np.sqrt((of_chance + of_edges).sum(axis=0)))
+        return MeasurePair(before, after, np.sqrt((of_chance + of_edges).sum(axis=0)))
 
     @cached_property
     def _dispersions_of_arrivals(self) -> list[float]:

@@ -10,7 +10,7 @@ import polars as pl
 from foundation_lab.analytics.fault_effects.comparison import Pair, compare
 from foundation_lab.analytics.fault_effects.end_to_end import EndToEnd, pair_end_to_end
 from foundation_lab.analytics.fault_effects.episodes import (
-    Episode,
+    FaultEpisode,
     Occurrence,
     episode_of,
     episodes_of,
@@ -58,13 +58,13 @@ class Counterfactual(NamedTuple):
     kept_objectives: tuple[Verdict, ...] = ()
 
 
-class Finding(NamedTuple):
+class EpisodeFinding(NamedTuple):
     """An episode, how the system reacted to it, and whether its faults struck any call.
 
     `is_on_agent` says whether the target of a fault is an agent.
     """
 
-    episode: Episode
+    episode: FaultEpisode
     reactions: list[Reaction]
     has_struck: bool
     is_on_agent: bool = False
@@ -89,13 +89,13 @@ class FaultEffects:
         self._strikes = run.frame(fault.Struck, ["time"])["time"]
         self._agents = set(run.frame(agent.Registered, ["agent_id"])["agent_id"])
 
-    def jointly(self, counterfactual: Counterfactual) -> list[Finding]:
+    def jointly(self, counterfactual: Counterfactual) -> list[EpisodeFinding]:
         """Return the episodes, given the counterfactual without any fault."""
         end_to_end = self._end_to_end(counterfactual.derived)
         episodes = episodes_of(self._pairs(counterfactual), self.faults, end_to_end)
         return [self._finding(each, counterfactual.reactions, each.end) for each in episodes]
 
-    def added(self, counterfactual: Counterfactual) -> Finding:
+    def added(self, counterfactual: Counterfactual) -> EpisodeFinding:
         """Return what the faults that a counterfactual left out added to the others."""
         episode = episode_of(
             self._pairs(counterfactual),
@@ -104,7 +104,7 @@ class FaultEffects:
         )
         return self._finding(episode, counterfactual.reactions, episode.end)
 
-    def without_counterfactual(self) -> list[Finding]:
+    def without_counterfactual(self) -> list[EpisodeFinding]:
         """Return the episodes as the run alone shows them."""
         findings = []
         own = derived_work(self._run, beside=self._run) if self._has_end_to_end else None
@@ -140,10 +140,12 @@ class FaultEffects:
         plans = set(counterfactual.left_out)
         return [each for each in self.faults if each.plan in plans]
 
-    def _finding(self, episode: Episode, usual: dict[str, pl.DataFrame], end: float) -> Finding:
+    def _finding(
+        self, episode: FaultEpisode, usual: dict[str, pl.DataFrame], end: float
+    ) -> EpisodeFinding:
         start = episode.period.start
         added = added_reactions(usual, self._reactions, start, end)
         reactions = [with_effect(self._run, reaction, start, end) for reaction in added]
         has_struck = self._strikes.is_between(start, end).any()
         is_on_agent = any(occurrence.target in self._agents for occurrence in episode.faults)
-        return Finding(episode, reactions, has_struck, is_on_agent)
+        return EpisodeFinding(episode, reactions, has_struck, is_on_agent)

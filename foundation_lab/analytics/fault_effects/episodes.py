@@ -46,7 +46,7 @@ from foundation_lab.analytics.fault_effects.end_to_end import (
 )
 from foundation_lab.analytics.fault_effects.recovery import (
     MEASURES,
-    Period,
+    FaultPeriod,
     Recovery,
     harmed_measures,
     recovery_of,
@@ -80,7 +80,7 @@ class Occurrence(NamedTuple):
     is_open: bool
 
 
-class Effect(NamedTuple):
+class WorkEffect(NamedTuple):
     """What some faults did to some work.
 
     Attributes:
@@ -103,7 +103,7 @@ class Effect(NamedTuple):
     affected: Items
     of_kind: Pair
     group: str | None = None
-    of_streams: tuple[Effect, ...] = ()
+    of_streams: tuple[WorkEffect, ...] = ()
     served_from: float | None = None
 
     @property
@@ -164,7 +164,7 @@ class Effect(NamedTuple):
         return bool(self.harmed) or any(each.is_clear(DEVIATIONS).item() for each in differences)
 
 
-class Episode(NamedTuple):
+class FaultEpisode(NamedTuple):
     """Some faults, and their `effects` on each kind of work, the worst first.
 
     `of_pairs` has the effect on each pair that was compared, and so also on each client.
@@ -173,19 +173,19 @@ class Episode(NamedTuple):
     """
 
     faults: tuple[Occurrence, ...]
-    period: Period
-    effects: tuple[Effect, ...]
-    of_pairs: tuple[Effect, ...] = ()
-    end_to_end: tuple[Effect, ...] = ()
+    period: FaultPeriod
+    effects: tuple[WorkEffect, ...]
+    of_pairs: tuple[WorkEffect, ...] = ()
+    end_to_end: tuple[WorkEffect, ...] = ()
     publishers: tuple[str, ...] = ()
 
     @property
-    def harms(self) -> list[Effect]:
+    def harms(self) -> list[WorkEffect]:
         """The effects on the work that was harmed."""
         return [each for each in self.effects if each.harmed]
 
     @property
-    def harmed_streams(self) -> list[Effect]:
+    def harmed_streams(self) -> list[WorkEffect]:
         """The effects on each harmed client, queue or protocol, the worst first."""
         streams = [stream for kind in self.harms for stream in kind.of_streams or (kind,)]
         return sorted(streams, key=lambda each: (each.is_trouble, each.severity), reverse=True)
@@ -207,13 +207,13 @@ class Episode(NamedTuple):
 
 def episodes_of(
     pairs: Sequence[Pair], faults: Iterable[Occurrence], end_to_end: Sequence[EndToEnd] = ()
-) -> list[Episode]:
+) -> list[FaultEpisode]:
     """Return the episodes in order of time, given the comparison with a run without any fault.
 
     Successive episodes of the same recurring faults count as one, and so do many harmless ones.
     """
     groups, examine = overlapping(faults), partial(episode_of, pairs, end_to_end=end_to_end)
-    found: list[Episode] = []
+    found: list[FaultEpisode] = []
     pending: list[Occurrence] = []
     next_starts = [*(each[0].start for each in groups[1:]), math.inf]
     # Whether a fault opens a new episode depends on the recovery from the earlier ones, so grow
@@ -237,7 +237,7 @@ def episode_of(
     faults: Sequence[Occurrence],
     next_start: float = math.inf,
     end_to_end: Sequence[EndToEnd] = (),
-) -> Episode:
+) -> FaultEpisode:
     """Return what some faults did, up to the start of the next episode."""
     period = period_of(faults, min(next_start, pairs[0].horizons[1][1]))
     period = period._replace(is_recurring=math.isinf(next_start) and _recur(faults, period.until))
@@ -250,13 +250,13 @@ def episode_of(
     ]
     for journeys in further:
         effects = _with_delay_of(journeys, effects, period)
-    episode = Episode(tuple(faults), period, by_kind(effects, period), tuple(effects))
+    episode = FaultEpisode(tuple(faults), period, by_kind(effects, period), tuple(effects))
     return with_end_to_end(episode, further, end_to_end)
 
 
 def with_end_to_end(
-    episode: Episode, further: Sequence[Effect], streams: Sequence[EndToEnd]
-) -> Episode:
+    episode: FaultEpisode, further: Sequence[WorkEffect], streams: Sequence[EndToEnd]
+) -> FaultEpisode:
     """Add the `further` effects, one on each of some end-to-end streams."""
     # Journeys start with their requests, whose own row reports lost traffic, if they have one.
     harms = [
@@ -274,7 +274,7 @@ def with_end_to_end(
     )
 
 
-def effect_within(effect: Effect, period: Period) -> Effect:
+def effect_within(effect: WorkEffect, period: FaultPeriod) -> WorkEffect:
     """Return the effect on the same work for the period of only some of its faults."""
     pair = effect.pair.whole
     end = period.until if period.until < pair.horizons[1][1] else math.inf
@@ -282,7 +282,9 @@ def effect_within(effect: Effect, period: Period) -> Effect:
     return _unless_unfinished(found, period) if is_derived(pair.kind) else found
 
 
-def _with_delay_of(journeys: Effect, effects: list[Effect], period: Period) -> list[Effect]:
+def _with_delay_of(
+    journeys: WorkEffect, effects: list[WorkEffect], period: FaultPeriod
+) -> list[WorkEffect]:
     """Count a stream as harmed if it holds up journeys that are clearly much slower."""
     if "wait" not in journeys.harmed or not is_much_slower(journeys.affected, journeys.usual):
         return effects
@@ -302,7 +304,7 @@ def _with_delay_of(journeys: Effect, effects: list[Effect], period: Period) -> l
     return [harm if effect is missed else effect for effect in effects]
 
 
-def _unless_unfinished(effect: Effect, period: Period) -> Effect:
+def _unless_unfinished(effect: WorkEffect, period: FaultPeriod) -> WorkEffect:
     """Withhold a recovery while journeys from before it are still in flight at the end.
 
     Even if they end later, the run does not show a recovery.
@@ -314,7 +316,7 @@ def _unless_unfinished(effect: Effect, period: Period) -> Effect:
     return effect._replace(recovery=Recovery(None)) if is_left.any() else effect
 
 
-def recovery_from_lost_traffic(pair: Pair, period: Period) -> Recovery | None:
+def recovery_from_lost_traffic(pair: Pair, period: FaultPeriod) -> Recovery | None:
     """Return when the traffic was back, or ``None`` if `arrivals` finds no loss."""
     end = period.until if period.is_open else period.last_change
     if not has_lost_traffic(pair, period.start, end):
@@ -324,7 +326,7 @@ def recovery_from_lost_traffic(pair: Pair, period: Period) -> Recovery | None:
     return Recovery(end) if is_same_sequence(pair.whole) else recovery_of(pair, period, ("rate",))
 
 
-def by_kind(effects: Sequence[Effect], period: Period) -> tuple[Effect, ...]:
+def by_kind(effects: Sequence[WorkEffect], period: FaultPeriod) -> tuple[WorkEffect, ...]:
     """Return one effect for each kind of work, the worst first, given one for each pair."""
     named = [
         effect._replace(group=_group_to_name(effect.pair, is_only_work=len(effects) == 1))
@@ -337,9 +339,9 @@ def by_kind(effects: Sequence[Effect], period: Period) -> tuple[Effect, ...]:
     return tuple(of_kinds)
 
 
-def period_of(faults: Sequence[Occurrence], until: float) -> Period:
+def period_of(faults: Sequence[Occurrence], until: float) -> FaultPeriod:
     """Return the times of some faults."""
-    return Period(
+    return FaultPeriod(
         start=min(each.start for each in faults),
         last_start=max(each.start for each in faults),
         last_change=max(each.start if each.is_open else each.end for each in faults),
@@ -360,7 +362,7 @@ def overlapping(faults: Iterable[Occurrence]) -> list[list[Occurrence]]:
     return groups
 
 
-def lateness(effect: Effect) -> tuple[bool, float]:
+def lateness(effect: WorkEffect) -> tuple[bool, float]:
     """Return a key that sorts effects by their recovery; an unknown one is later than any time."""
     time = effect.recovery.time
     return effect.recovery.is_lasting, math.inf if time is None else time
@@ -376,9 +378,11 @@ def _recur(faults: Sequence[Occurrence], until: float) -> bool:
     return len(pauses) > 1 and until - last.end <= median(pauses)
 
 
-def _effect(pair: Pair, period: Period) -> Effect:
-    def until(recovery: Recovery, harmed: tuple[Measure, ...] = ()) -> Effect:
-        return Effect(pair, harmed, recovery, *_until_recovery(pair, period, recovery), pair.whole)
+def _effect(pair: Pair, period: FaultPeriod) -> WorkEffect:
+    def until(recovery: Recovery, harmed: tuple[Measure, ...] = ()) -> WorkEffect:
+        return WorkEffect(
+            pair, harmed, recovery, *_until_recovery(pair, period, recovery), pair.whole
+        )
 
     if not pair.is_new and (harmed := harmed_measures(pair, period)):
         effect = until(recovery_of(pair, period, harmed), harmed)
@@ -394,14 +398,16 @@ def _effect(pair: Pair, period: Period) -> Effect:
     return until(Recovery(period.last_change))
 
 
-def _until_recovery(pair: Pair, period: Period, recovery: Recovery) -> tuple[Items, Items]:
+def _until_recovery(pair: Pair, period: FaultPeriod, recovery: Recovery) -> tuple[Items, Items]:
     """Return the work of both runs that began before a recovery."""
     # A fault without a length, which did no harm, is judged by all that follows it.
     last = math.inf if recovery.time in {None, period.start} else recovery.time
     return pair.before.begun_in(-math.inf, last), pair.after.begun_in(-math.inf, last)
 
 
-def _recovery_of_the_rest(pair: Pair, period: Period, harmed: tuple[Measure, ...]) -> float | None:
+def _recovery_of_the_rest(
+    pair: Pair, period: FaultPeriod, harmed: tuple[Measure, ...]
+) -> float | None:
     """Return from when new work was served as usual, although some earlier work never ended."""
     if period.is_open:  # losses go on, and the latest of them are not yet overdue
         ended = replace(pair, after=pair.after[~pair.after.is_open])
@@ -431,7 +437,7 @@ def _group_to_name(pair: Pair, *, is_only_work: bool) -> str | None:
     return groups.pop() if len(groups) == 1 and not is_only_work else None
 
 
-def _of_kind(period: Period, whole: Effect, *groups: Effect) -> Effect:
+def _of_kind(period: FaultPeriod, whole: WorkEffect, *groups: WorkEffect) -> WorkEffect:
     """Return the effect on a kind of work, which has recovered only when all its groups have."""
     harms = [each for each in (whole, *groups) if each.harmed]
     if not harms:
@@ -441,7 +447,7 @@ def _of_kind(period: Period, whole: Effect, *groups: Effect) -> Effect:
     # counts, whichever effect is shown.
     last = max(harms, key=lateness).recovery
 
-    def until_last(effect: Effect) -> Effect:
+    def until_last(effect: WorkEffect) -> WorkEffect:
         """Return an effect whose figures reach to the recovery that is stated beside them."""
         if effect.recovery == last:
             return effect
@@ -453,7 +459,7 @@ def _of_kind(period: Period, whole: Effect, *groups: Effect) -> Effect:
     shown = max(harms, key=lambda each: (each.is_trouble, each is preferred, each.severity))
     # Streams that are too small to show trouble singly may show it together.
     tell_all = any(each.is_trouble for each in victims) or not whole.is_trouble
-    streams: tuple[Effect, ...] = ()
+    streams: tuple[WorkEffect, ...] = ()
     if 1 < len(victims) <= _MOST_STREAMS and tell_all:
         victims[-1] = until_last(victims[-1])
         streams = tuple(victim._replace(of_kind=whole.of_kind) for victim in victims)
@@ -461,10 +467,10 @@ def _of_kind(period: Period, whole: Effect, *groups: Effect) -> Effect:
 
 
 def _joined(
-    examine: Callable[[Sequence[Occurrence], float], Episode],
-    episodes: list[Episode],
+    examine: Callable[[Sequence[Occurrence], float], FaultEpisode],
+    episodes: list[FaultEpisode],
     keys: Sequence[object],
-) -> list[Episode]:
+) -> list[FaultEpisode]:
     """Return the episodes after joining the neighbours that have equal keys."""
     joined = []
     for _, places in groupby(range(len(episodes)), keys.__getitem__):
@@ -480,6 +486,6 @@ def _joined(
     return joined
 
 
-def _degree(episode: Episode) -> tuple[bool, bool]:
+def _degree(episode: FaultEpisode) -> tuple[bool, bool]:
     worst = episode.effects[0]
     return worst.is_trouble, bool(worst.harmed)

@@ -16,16 +16,16 @@ from typing import Literal, TypeAlias
 from foundation_lab.analytics.fault_effects.comparison import MUCH_SLOWER, Pair
 from foundation_lab.analytics.fault_effects.end_to_end import is_replaced
 from foundation_lab.analytics.fault_effects.episodes import (
-    Effect,
-    Episode,
+    FaultEpisode,
     Occurrence,
+    WorkEffect,
     effect_within,
     lateness,
     period_of,
     recovery_from_lost_traffic,
 )
 from foundation_lab.analytics.fault_effects.periods import FEWEST, grossly_worse, observed_spans
-from foundation_lab.analytics.fault_effects.recovery import Period, Recovery
+from foundation_lab.analytics.fault_effects.recovery import FaultPeriod, Recovery
 from foundation_lab.analytics.streams.end_to_end import derived_name, have_same_figures, is_derived
 from foundation_lab.analytics.streams.significance import change_size
 from foundation_lab.analytics.streams.unfinished import Unfinished, unfinished_in
@@ -78,7 +78,7 @@ class FaultRow:
     baseline_end: float
     baseline: Metrics
     metrics: Metrics
-    effect: Effect = field(repr=False, compare=False)
+    effect: WorkEffect = field(repr=False, compare=False)
     is_isolated: bool = True
     culprits: tuple[Occurrence, ...] = field(default=(), repr=False, compare=False)
     violates: tuple[str, ...] = ()
@@ -173,7 +173,7 @@ class FaultRow:
         return change_size(metric, before, after) * (-1 if metric == "throughput" else 1)
 
 
-def fault_rows(episodes: Sequence[Episode], compared_with: Baseline) -> list[FaultRow]:
+def fault_rows(episodes: Sequence[FaultEpisode], compared_with: Baseline) -> list[FaultRow]:
     """Return the rows for consecutive episodes, grouped by episode, worst first.
 
     If no ordinary stream was harmed, the one that changed most gets a row. End-to-end rows follow
@@ -218,7 +218,7 @@ def displayed_for(row: FaultRow, rows: Sequence[FaultRow]) -> FaultRow:
     return next(same, row)
 
 
-def narrowed(row: FaultRow, episode: Episode, faults: Sequence[Occurrence]) -> FaultRow:
+def narrowed(row: FaultRow, episode: FaultEpisode, faults: Sequence[Occurrence]) -> FaultRow:
     """Return a row of an episode for some of its faults, whose times then decide its interval."""
     if len(faults) == len(row.faults):
         return row
@@ -252,7 +252,7 @@ def metrics_in(
     return measure_for_search(study, periods=[(start, end)], metrics=metrics)[0]
 
 
-def new_streams(episodes: Sequence[Episode]) -> list[tuple[Kind, str, int]]:
+def new_streams(episodes: Sequence[FaultEpisode]) -> list[tuple[Kind, str, int]]:
     """Return the streams that exist only with the faults, each with its number of items."""
     kinds = (each.of_kind for episode in episodes[:1] for each in episode.effects)
     return [
@@ -269,7 +269,7 @@ def _rank(row: FaultRow) -> tuple[bool, bool, bool, float, int]:
     return row.is_harmed, row.is_trouble, is_direct, row.size, row.metrics.count
 
 
-def _harms(episode: Episode, of_kind: Effect) -> list[Effect]:
+def _harms(episode: FaultEpisode, of_kind: WorkEffect) -> list[WorkEffect]:
     """Return the degraded streams of one kind, plus their combination if that reveals more."""
     whole, *tested = (each for each in episode.of_pairs if each.pair.kind == of_kind.pair.kind)
     victims = sorted((effect for effect in tested if effect.harmed), key=lateness)
@@ -281,8 +281,8 @@ def _harms(episode: Episode, of_kind: Effect) -> list[Effect]:
 
 
 def _harms_to_untested_streams(
-    whole: Effect, tested: list[Effect], period: Period
-) -> Iterator[Effect]:
+    whole: WorkEffect, tested: list[WorkEffect], period: FaultPeriod
+) -> Iterator[WorkEffect]:
     """Yield severe degradation in new streams, and in those too numerous to be paired."""
     pooled = whole.pair.whole
     known = {group_of(effect.pair) for effect in (whole, *tested) if not effect.pair.is_new}
@@ -291,14 +291,14 @@ def _harms_to_untested_streams(
         usual, affected = whole.usual.of_group(group), whole.affected.of_group(group)
         if harmed := grossly_worse(pair, usual, affected):
             recovery = Recovery(whole.recovery.time if whole.harmed else None)
-            yield Effect(pair, harmed, recovery, usual, affected, pooled)
+            yield WorkEffect(pair, harmed, recovery, usual, affected, pooled)
         elif not whole.harmed and (back := recovery_from_lost_traffic(pair, period)):
-            yield Effect(pair, ("rate",), back, usual, affected, pooled)
+            yield WorkEffect(pair, ("rate",), back, usual, affected, pooled)
 
 
 def _rows(
-    effects: Sequence[Effect],
-    episode: Episode,
+    effects: Sequence[WorkEffect],
+    episode: FaultEpisode,
     compared_with: Baseline,
     since: float,
     first_fault: float,
@@ -344,7 +344,7 @@ def group_of(pair: Pair) -> str | None:
     return groups.pop() if len(groups) == 1 else pair.group
 
 
-def _start_with_interrupted_work(effect: Effect, fault_start: float, since: float) -> float:
+def _start_with_interrupted_work(effect: WorkEffect, fault_start: float, since: float) -> float:
     """Return the start of a fault, or of the earliest in-flight work that it affected.
 
     Work that started before `since` belongs to an earlier episode.
@@ -357,7 +357,7 @@ def _start_with_interrupted_work(effect: Effect, fault_start: float, since: floa
     return float(in_flight.start[is_victim & ~was_stuck].min(initial=fault_start))
 
 
-def _end(effect: Effect, episode: Episode, compared_with: Baseline) -> float:
+def _end(effect: WorkEffect, episode: FaultEpisode, compared_with: Baseline) -> float:
     period, time = episode.period, _recovery_time(effect, episode.faults)
     if effect.harmed and time is not None:
         stuck = effect.affected.start[effect.affected.is_lost]
@@ -367,7 +367,7 @@ def _end(effect: Effect, episode: Episode, compared_with: Baseline) -> float:
     return max(end for _, end in observed_spans(episode.faults, period.until))
 
 
-def _recovery_time(effect: Effect, faults: Sequence[Occurrence]) -> float | None:
+def _recovery_time(effect: WorkEffect, faults: Sequence[Occurrence]) -> float | None:
     keeps_losing_work = any(fault.is_open for fault in faults)
     if effect.recovery.time is None and not keeps_losing_work:
         return effect.served_from

@@ -28,15 +28,15 @@ from foundation_lab.analytics.fault_effects.degradation import (
 )
 from foundation_lab.analytics.fault_effects.end_to_end import EndToEnd
 from foundation_lab.analytics.fault_effects.episodes import (
-    Effect,
-    Episode,
+    FaultEpisode,
     Occurrence,
+    WorkEffect,
     by_kind,
     overlapping,
     period_of,
     with_end_to_end,
 )
-from foundation_lab.analytics.fault_effects.recovery import Period, Recovery
+from foundation_lab.analytics.fault_effects.recovery import FaultPeriod, Recovery
 from foundation_lab.analytics.stats.short_arrays import median
 from foundation_lab.analytics.streams.ledger import Ledger
 from foundation_lab.measures.items import ROUNDING, Items
@@ -54,7 +54,7 @@ _ENDING: Final = 0.1
 
 def episodes_within(
     ledger: Ledger, faults: Sequence[Occurrence], end_to_end: Sequence[EndToEnd] = ()
-) -> list[Episode]:
+) -> list[FaultEpisode]:
     """Return the episodes as one run shows them.
 
     The `usual` work of each effect is that which ended before the first fault, since all later work
@@ -74,7 +74,7 @@ def episodes_within(
         if all(effect.harmed in {(), ("rate",)} for effect in effects):
             # Load varies by itself, so a drop counts only beside other harm.
             effects = [effect._replace(harmed=(), recovery=Recovery(None)) for effect in effects]
-        episode = Episode(own, period, by_kind(effects, period), tuple(effects))
+        episode = FaultEpisode(own, period, by_kind(effects, period), tuple(effects))
         further = [
             _effect(pair, usual[pair], period, spans, first)._replace(of_kind=of_kind)
             for pair, of_kind, _ in end_to_end
@@ -114,10 +114,10 @@ def _ended_before(items: Items, time: float) -> Items:
 def _effect(
     whole: Pair,
     usual: Items,
-    period: Period,
+    period: FaultPeriod,
     spans: Sequence[tuple[float, float]],
     first_fault: float,
-) -> Effect:
+) -> WorkEffect:
     last_end = max(end for _, end in spans)
     items = whole.after.around(min(start for start, _ in spans), last_end)
     is_older_trouble = items.is_lost & (items.start < spans[0][0] - usual.longest_wait)
@@ -127,7 +127,7 @@ def _effect(
         harmed = tuple(measure for measure in harmed if measure != "errors")
     if _starts_less_often(whole, first_fault, period.start, last_end):
         harmed = (*harmed, "rate")
-    effect = Effect(whole, harmed, Recovery(None), usual, during, whole)
+    effect = WorkEffect(whole, harmed, Recovery(None), usual, during, whole)
     return effect._replace(recovery=_recovery(effect, period, first_fault)) if harmed else effect
 
 
@@ -139,7 +139,7 @@ def _are_background_failures(every: Items, usual: Items, during: Items) -> bool:
     return (len(during) / (len(during) + len(usual))) ** failed > _SIGNIFICANCE
 
 
-def _recovery(effect: Effect, period: Period, first_fault: float) -> Recovery:
+def _recovery(effect: WorkEffect, period: FaultPeriod, first_fault: float) -> Recovery:
     """Return from when a stream was served as before the faults, if the run shows that."""
     whole, usual = effect.pair, effect.usual
     items, (begin, end) = whole.after, whole.horizons[1]
@@ -162,7 +162,7 @@ def _recovery(effect: Effect, period: Period, first_fault: float) -> Recovery:
     return Recovery(None if is_thin else time)
 
 
-def _aftermath(effect: Effect, later: Items, first_fault: float, until: float) -> int:
+def _aftermath(effect: WorkEffect, later: Items, first_fault: float, until: float) -> int:
     """Return how many items after a fault were still degraded, as by a breaker or a backlog."""
     count = _change_point(effect, later)
     if not _worse_measures(effect.pair, effect.usual, later[:count]):
@@ -179,7 +179,7 @@ def _aftermath(effect: Effect, later: Items, first_fault: float, until: float) -
     return int(np.logical_and.accumulate(is_bad[:count]).sum())
 
 
-def _change_point(effect: Effect, later: Items) -> int:
+def _change_point(effect: WorkEffect, later: Items) -> int:
     """Return the index from which failed or slow items are about as rare as in the baseline."""
     usual = effect.usual
     slow = np.quantile(usual.elapsed, 1 - TAIL) + ROUNDING

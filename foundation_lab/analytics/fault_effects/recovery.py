@@ -47,7 +47,7 @@ _MOST_TIMES: Final = 5_000
 """The times that are tried for a recovery. More would add no digit to the stated one."""
 
 
-class Period(NamedTuple):
+class FaultPeriod(NamedTuple):
     """The times of some faults, and of what follows them.
 
     Attributes:
@@ -74,7 +74,7 @@ class Recovery(NamedTuple):
     is_lasting: bool = False
 
 
-def harmed_measures(pair: Pair, period: Period) -> tuple[Measure, ...]:
+def harmed_measures(pair: Pair, period: FaultPeriod) -> tuple[Measure, ...]:
     """Return the measures that are clearly worse from the start of a period to some later time."""
     if not pair.differs:
         return ()
@@ -98,7 +98,7 @@ def harmed_measures(pair: Pair, period: Period) -> tuple[Measure, ...]:
     return tuple(measure for measure in _IN_ORDER if measure in found)
 
 
-def recovery_of(pair: Pair, period: Period, harmed: tuple[Measure, ...]) -> Recovery:
+def recovery_of(pair: Pair, period: FaultPeriod, harmed: tuple[Measure, ...]) -> Recovery:
     """Return from when harmed work was served as without the faults, and stayed so."""
     time = _end_of_harm(pair, period, harmed)
     if time > period.last_change and not (period.is_open or period.is_recurring):
@@ -142,7 +142,7 @@ def _has_finished(pair: Pair, until: float) -> bool:
     )
 
 
-def _leaves_backlog(pair: Pair, period: Period, time: float) -> bool:
+def _leaves_backlog(pair: Pair, period: FaultPeriod, time: float) -> bool:
     """Return whether older work still waits, although new work is served from some time on."""
     usual, ages = (run.elapsed[run.is_open & (run.start < time)] for run in pair.runs)
     seconds = max(period.until - period.start, ROUNDING)
@@ -150,7 +150,7 @@ def _leaves_backlog(pair: Pair, period: Period, time: float) -> bool:
     return is_backlog(int(is_old.sum()), float(ages.max(initial=0)) / seconds, len(usual))
 
 
-def _end_of_harm(pair: Pair, period: Period, harmed: tuple[Measure, ...]) -> float:
+def _end_of_harm(pair: Pair, period: FaultPeriod, harmed: tuple[Measure, ...]) -> float:
     """Return the first time at which no period begins that is clearly worse, short or long."""
     times = _times(pair, period.last_change, period.until)
     places = np.arange(len(times))
@@ -188,7 +188,7 @@ def _end_of_harm(pair: Pair, period: Period, harmed: tuple[Measure, ...]) -> flo
 
 def _is_still_worse(
     pair: Pair,
-    period: Period,
+    period: FaultPeriod,
     measure: Measure,
     edges: tuple[np.ndarray, np.ndarray],
     deviations: float = DEVIATIONS,

@@ -25,7 +25,7 @@ from foundation_lab.analytics.fault_effects.degradation import (
     leaves_overdue_work,
     looks_worse,
 )
-from foundation_lab.analytics.fault_effects.episodes import Effect, Occurrence, episodes_of
+from foundation_lab.analytics.fault_effects.episodes import Occurrence, WorkEffect, episodes_of
 from foundation_lab.analytics.fault_effects.recovery import MEASURES
 from foundation_lab.analytics.stats.autocorrelation import BATCHES
 from foundation_lab.measures.items import ROUNDING
@@ -125,7 +125,7 @@ def are_equal_until(pairs: Sequence[Pair], time: float) -> bool:
 _Harms = Iterator[tuple[Measure, tuple[float, float] | None]]
 
 
-def _harms_of_faults(pair: Pair, effects: Sequence[tuple[float, Effect]]) -> _Harms:
+def _harms_of_faults(pair: Pair, effects: Sequence[tuple[float, WorkEffect]]) -> _Harms:
     """Yield the harms of some effects, each given with its start; the worst effect comes last."""
     for start, effect in sorted(effects, key=lambda item: item[1].severity):
         for measure in effect.harmed:
@@ -146,7 +146,9 @@ def _is_no_slower(pair: Pair, period: tuple[float, float]) -> bool:
     return bool((waits.after <= waits.before).item())
 
 
-def _period_of(pair: Pair, measure: Measure, start: float, effect: Effect) -> tuple[float, float]:
+def _period_of(
+    pair: Pair, measure: Measure, start: float, effect: WorkEffect
+) -> tuple[float, float]:
     """Return the period of an effect, or else the longest part of it in which the harm is large.
 
     It begins before the faults if only the work that was already under way shows the harm.

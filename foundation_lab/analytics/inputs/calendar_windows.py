@@ -18,7 +18,7 @@ import polars as pl
 from foundation_lab.measures.items import DECIMALS, ROUNDING
 from foundation_lab.recording.frames import dataframes
 from foundation_lab.recording.inputs.frame_logs import zone_of
-from foundation_lab.units.clock import Clock
+from foundation_lab.units.clock import WallClock
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -41,7 +41,7 @@ class Calendar:
 
         The result is ``None`` if there are no dates.
         """
-        zero = zero or Clock.of(dataframes.start_of(source)).start
+        zero = zero or WallClock.of(dataframes.start_of(source)).start
         if zero is None:
             return None
         if zero.tzinfo is UTC and (zone := zone_of(source)):

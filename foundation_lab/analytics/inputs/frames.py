@@ -36,7 +36,7 @@ from foundation_lab.recording.frames import dataframes
 from foundation_lab.recording.frames.time_units import CLOCK_UNIT
 from foundation_lab.tables.frame_table import parse_dates
 from foundation_lab.tables.timestamps import ticks_per_second
-from foundation_lab.units.clock import Clock, Moment, wall_time
+from foundation_lab.units.clock import Moment, WallClock, wall_time
 from foundation_lab.units.formatting import window_text
 from foundation_lab.units.quantities import seconds
 
@@ -54,7 +54,7 @@ Frame = typing_extensions.TypeVar(  # that of `typing` has no default before Pyt
 _Table_co = TypeVar("_Table_co", covariant=True)
 
 
-class Series(Protocol[_Table_co]):
+class FrameSeries(Protocol[_Table_co]):
     """A series of polars or pandas, known to type checkers by the frames of its library."""
 
     def to_frame(self) -> _Table_co:
@@ -62,7 +62,7 @@ class Series(Protocol[_Table_co]):
         ...
 
 
-Rows: TypeAlias = Events | Series[Frame] | Frame
+Rows: TypeAlias = Events | FrameSeries[Frame] | Frame
 """The input of an analysis: a frame, a series, or a recording, which stands for its main work."""
 
 _GIVEN = "__given_"
@@ -124,7 +124,7 @@ def seconds_in(
             f"{argument}={moment!r} requires a dataframe with dates. Pass a time in seconds, or "
             "convert the dataframe with recording.dated."
         )
-    return Clock.of(start, cast("float", times.max() or 0.0)).seconds(moment, argument)
+    return WallClock.of(start, cast("float", times.max() or 0.0)).seconds(moment, argument)
 
 
 @dataclass(frozen=True)
@@ -286,7 +286,9 @@ class Timed(Generic[Frame]):
             return seconds_in(self._given, self.rows["time"], moment, argument)
         if isinstance(given := wall_time(moment), datetime) and given.tzinfo is None:
             moment = given.replace(tzinfo=first.tzinfo)  # with the offset of that day
-        return Clock.of(first, self.rows.select(pl.max("time")).item()).seconds(moment, argument)
+        return WallClock.of(first, self.rows.select(pl.max("time")).item()).seconds(
+            moment, argument
+        )
 
     def restored(self, result: pl.DataFrame) -> Frame:
         """Return a result made of rows of the frame, with their own times and durations."""
@@ -442,7 +444,9 @@ def _on_scale_of(times: pl.Series, other: pl.Series) -> pl.Series:
     return other if zone is None else other.dt.convert_time_zone(zone)
 
 
-def _first_date(columns: Sequence[pl.Series], source: dataframes.Source | None) -> pl.Series | None:
+def _first_date(
+    columns: Sequence[pl.Series], source: dataframes.FrameOrigin | None
+) -> pl.Series | None:
     """Return the date of second 0 as a series of one value; ``None`` if there are no dates."""
     dtype = columns[0].dtype
     if not isinstance(dtype, pl.Datetime):

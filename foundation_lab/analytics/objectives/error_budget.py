@@ -66,7 +66,7 @@ class Split(NamedTuple):
         return {**joint, "unattributed": self.unattributed}
 
 
-class Budget(NamedTuple):
+class BudgetUse(NamedTuple):
     """The fraction of the work that may be bad, and the fraction that was."""
 
     allowed: float
@@ -77,15 +77,15 @@ class Budget(NamedTuple):
         return share / self.allowed if self.allowed > 0 else None
 
 
-def budget_of(verdict: Verdict) -> Budget | None:
+def budget_of(verdict: Verdict) -> BudgetUse | None:
     """Return the error budget of an objective that limits the share of bad work."""
     key, observed = names.split(verdict.name)[1], verdict.observed
     if observed is None:
         return None
     if key == "error_rate" and verdict.at_most is not None:
-        return Budget(verdict.at_most, observed)
+        return BudgetUse(verdict.at_most, observed)
     if (key == "success" or names.deadline_of(key)) and verdict.at_least is not None:
-        return Budget(1 - verdict.at_least, 1 - observed)
+        return BudgetUse(1 - verdict.at_least, 1 - observed)
     return None
 
 
@@ -95,7 +95,7 @@ def overspending(verdict: Verdict) -> float:
     return budget.bad / budget.allowed if budget and budget.allowed > 0 else 1
 
 
-def used_text(bad: float, budget: Budget) -> str:
+def used_text(bad: float, budget: BudgetUse) -> str:
     """Return a share of the work as a percentage of the budget, if the objective leaves one."""
     if bad < 0:
         return f"-{used_text(-bad, budget)}"
@@ -141,7 +141,7 @@ def _rounded(share: float) -> float:
     return share if round(share, DIGITS) else 0.0
 
 
-def _used_budgets(run: Events) -> Iterator[tuple[Objective, Verdict, Budget]]:
+def _used_budgets(run: Events) -> Iterator[tuple[Objective, Verdict, BudgetUse]]:
     for objective, verdict in zip(judged_objectives(run), objectives(run), strict=True):
         if (budget := budget_of(verdict)) and budget.bad:
             yield objective, verdict, budget

@@ -10,13 +10,13 @@ import polars as pl
 from foundation_lab.analytics.objectives.display import headline_of
 from foundation_lab.analytics.objectives.table import UNITS, ObjectiveTable
 from foundation_lab.documents.card import Card
-from foundation_lab.documents.frames import Origin, origin_of, result_frame
+from foundation_lab.documents.frames import ComputedResult, origin_of, result_frame
 from foundation_lab.units.values import SHARE
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from foundation_lab.analytics.objectives.table import Cell
+    from foundation_lab.analytics.objectives.table import ObjectiveCell
     from foundation_lab.documents.blocks import Block
 
 SCHEMA: Final = {
@@ -37,7 +37,7 @@ _IF_ANY: Final = ("runs_inconclusive", "budget_used")
 
 
 @dataclass(frozen=True, kw_only=True)
-class _Origin(Origin):
+class _Origin(ComputedResult):
     """The rows of a frame, with the table that holds its single runs. Selections keep both."""
 
     table: ObjectiveTable
@@ -89,7 +89,7 @@ def table_behind(frame: object) -> tuple[ObjectiveTable, bool] | None:
     return ObjectiveTable(settings), False
 
 
-def _row(cell: Cell) -> tuple[object, ...]:
+def _row(cell: ObjectiveCell) -> tuple[object, ...]:
     target = cell.target
     return (
         *(target.name, target.metric, target.at_least, target.at_most, target.start, target.until),

@@ -37,7 +37,7 @@ _LAST_ARRIVALS: Final = 10
 """Fewer open pieces of work than this may simply have arrived together just before the end."""
 
 
-class Reading(NamedTuple):
+class RunFigure(NamedTuple):
     """A figure of one run, with the facts that decide whether it can be trusted.
 
     Sweeps store the fields by position.
@@ -70,14 +70,14 @@ class Reading(NamedTuple):
 
 
 class Judgement(NamedTuple):
-    """Whether a limit is met, with the `Reading.value` or else the reason for having no verdict."""
+    """Whether a limit is met, with the `RunFigure.value` or the reason for having no verdict."""
 
     met: bool
     observed: float | None = None
     undecided: str | None = None
 
 
-def judge(reading: Reading, at_least: float | None, at_most: float | None) -> Judgement:
+def judge(reading: RunFigure, at_least: float | None, at_most: float | None) -> Judgement:
     """Return whether a figure meets its limits.
 
     >>> judge(Reading(0.95), at_least=0.99, at_most=None)
@@ -106,7 +106,7 @@ def is_within(value: float, at_least: float | None, at_most: float | None) -> bo
 
 
 def objection(
-    reading: Reading, at_least: float | None = None, at_most: float | None = None
+    reading: RunFigure, at_least: float | None = None, at_most: float | None = None
 ) -> str | None:
     """Return why a figure does not show that a limit is met, although it may be within it."""
     work, plural = reading.work, reading.plural
@@ -154,7 +154,7 @@ def _misses(low: float, high: float, at_least: float | None, at_most: float | No
     return not (is_within(high, at_least, None) and is_within(low, None, at_most))
 
 
-def _too_much_left_out(reading: Reading, work: Client) -> str | None:
+def _too_much_left_out(reading: RunFigure, work: Client) -> str | None:
     """Return an objection if a latency or a success rate describes too little of the work."""
     if not work.count:
         return f"no {reading.plural.removesuffix('s')} finished"
@@ -168,7 +168,7 @@ def _too_much_left_out(reading: Reading, work: Client) -> str | None:
     return None
 
 
-def _hides_latency(reading: Reading, work: Client, left_out: int) -> bool:
+def _hides_latency(reading: RunFigure, work: Client, left_out: int) -> bool:
     """Return whether a latency may lie within work that is slower than any that ended."""
     if reading.quantile is None:
         return False
@@ -184,7 +184,7 @@ def _backlog_of(stream: Client) -> int:
     return stream.cut_off if is_more_than(tolerated, stream.cut_off, stream) else 0
 
 
-def _is_unrepresentative(reading: Reading) -> bool:
+def _is_unrepresentative(reading: RunFigure) -> bool:
     """Return whether a latency describes only the small part of the work that succeeded."""
     success = None if reading.work is None else _success_at_best(reading.work)
     return reading.quantile is not None and success is not None and success < LEAST_SUCCESS

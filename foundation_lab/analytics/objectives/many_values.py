@@ -17,14 +17,14 @@ MOST_VALUES: Final = 6
 """The values of one objective that are shown. They may be a table's columns."""
 
 
-class Excerpt(NamedTuple):
+class ShownObjectives(NamedTuple):
     """The objectives to show, in order, and a note on each one that has further values."""
 
     targets: list[Target]
     notes: Sequence[str]
 
 
-def excerpt_of(table: ObjectiveTable) -> Excerpt:
+def excerpt_of(table: ObjectiveTable) -> ShownObjectives:
     """Return all objectives, but of one with many values only the worst, which come first."""
     families: dict[object, list[Target]] = defaultdict(list)
     for target in table.targets:
@@ -36,7 +36,7 @@ def excerpt_of(table: ObjectiveTable) -> Excerpt:
             family.sort(key=lambda target: _rank(table, target))
             notes.append(_note_on(table, family))
         shown += family[:MOST_VALUES]
-    return Excerpt(shown, notes)
+    return ShownObjectives(shown, notes)
 
 
 def _rank(table: ObjectiveTable, target: Target) -> tuple[int, int, float]:

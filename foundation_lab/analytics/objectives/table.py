@@ -173,7 +173,7 @@ class Setting(NamedTuple):
 
 
 @dataclass(frozen=True)
-class Cell(cells.Cell):
+class ObjectiveCell(cells.Cell):
     """One objective in the runs of one setting. A table shows the worst run, and marks a miss.
 
     Attributes:
@@ -288,7 +288,7 @@ class ObjectiveTable:
         return list(dict.fromkeys([*checked, *self.limits]))
 
     @cached_property
-    def rows(self) -> list[dict[Target, Cell]]:
+    def rows(self) -> list[dict[Target, ObjectiveCell]]:
         """The cells of each setting. An objective that the setting lacks has none."""
         return list(map(self._row, self.settings))
 
@@ -309,11 +309,11 @@ class ObjectiveTable:
         """Return whether a setting has objectives, and meets them all in every run."""
         return 0 < len(self.rows[place]) == self.met(place)
 
-    def _row(self, setting: Setting) -> dict[Target, Cell]:
+    def _row(self, setting: Setting) -> dict[Target, ObjectiveCell]:
         complete = [_by_target(run) for run in setting.runs if run is not None]
         errors = len(setting.runs) - len(complete)
         found = (
-            Cell(target, [run[target] for run in complete if target in run], errors)
+            ObjectiveCell(target, [run[target] for run in complete if target in run], errors)
             for target in self.targets
         )
         # Only a complete run shows which objectives a setting has; without one, assume all.

@@ -13,7 +13,7 @@ from msgspec.structs import replace
 from foundation_lab.analytics.objectives.indicators.each_value import judged_objectives
 from foundation_lab.analytics.objectives.indicators.readings import Meter, reading_of_aggregates
 from foundation_lab.analytics.objectives.indicators.subjects import Unmeasurable, stream_of
-from foundation_lab.analytics.objectives.judge import Reading, judge
+from foundation_lab.analytics.objectives.judge import RunFigure, judge
 from foundation_lab.analytics.objectives.table import Check, Target, Unit
 from foundation_lab.analytics.results.description import Description
 from foundation_lab.analytics.streams.account import ONLY_SUCCESSFUL, Client
@@ -28,7 +28,7 @@ from foundation_lab.recording.objectives.declaring import OF_JOURNEYS, Objective
 from foundation_lab.recording.objectives.selections import selected_name, split_selection
 from foundation_lab.recording.objectives.stored import objectives_in
 from foundation_lab.recording.work.kinds import LATENCY, OBSERVED, end_to_end_name
-from foundation_lab.units.clock import Clock
+from foundation_lab.units.clock import WallClock
 from foundation_lab.units.formatting import (
     duration_text,
     moment_text,
@@ -136,15 +136,15 @@ class Verdict(msgspec.Struct, frozen=True):
         )
 
 
-def target_of(verdict: Verdict, clock: Clock | None = None) -> Target:
+def target_of(verdict: Verdict, clock: WallClock | None = None) -> Target:
     """Return the objective of a verdict, with its period on a clock."""
-    scope = period_of(verdict, clock or Clock())
+    scope = period_of(verdict, clock or WallClock())
     return verdict._measure._replace(
         name=verdict.objective, subject=subject_of(verdict), scope=scope
     )
 
 
-def label_of(verdict: Verdict, clock: Clock | None = None) -> str:
+def label_of(verdict: Verdict, clock: WallClock | None = None) -> str:
     """Return an objective as it reads in a sentence."""
     target = target_of(verdict, clock)
     return f"{target.subject} {target.condition_with('at least', 'at most')}"
@@ -170,7 +170,7 @@ def shown_stream(whose: str) -> str:
     return selected_name(whole, where)
 
 
-def period_of(verdict: Verdict, clock: Clock) -> str:
+def period_of(verdict: Verdict, clock: WallClock) -> str:
     """Return the words that follow the limits of an objective, with a leading space."""
     edges = ("from", verdict.start), ("until", verdict.until)
     text = number_text if verdict.in_model_time is True else clock.text
@@ -182,7 +182,7 @@ def objectives(recording: Events) -> tuple[Verdict, ...]:
     """Return the verdict on each objective of a recording."""
     meter, (begin, end) = Meter(recording), recording.horizon
 
-    def read(objective: Objective) -> Reading:
+    def read(objective: Objective) -> RunFigure:
         start = objective.start if objective.has_period else recording.facts.warm_up
         has_begun = passed(begin if start is None else start, now=end)
         if not (
@@ -221,11 +221,11 @@ def _observed_quantity(run: Events, objective: Objective) -> str | msgspec.Unset
     return msgspec.UNSET
 
 
-def _verdict(objective: Objective, read: Callable[[Objective], Reading]) -> Verdict:
+def _verdict(objective: Objective, read: Callable[[Objective], RunFigure]) -> Verdict:
     try:
         reading = read(objective)
     except (UnknownName, Unmeasurable) as error:
-        reading = Reading(None, obstacle=str(error))
+        reading = RunFigure(None, obstacle=str(error))
     bounds = reading.bounds if reading.value is None and not reading.obstacle else None
     return Verdict(
         objective.client,

@@ -16,7 +16,7 @@ from foundation_lab.analytics.overview.faults import without_bystanders
 from foundation_lab.analytics.overview.kinds import RESOURCE, STREAM
 from foundation_lab.analytics.overview.observing import observe_run, run_of
 from foundation_lab.analytics.overview.result import Overview
-from foundation_lab.analytics.overview.runs import Purpose, Runs
+from foundation_lab.analytics.overview.runs import Purpose, ShownRuns
 from foundation_lab.analytics.run_names import MOST_WINDOWS, context_of, names_in
 from foundation_lab.analytics.series.table import holds_series
 from foundation_lab.analytics.streams.end_to_end import explored_streams
@@ -35,7 +35,7 @@ if TYPE_CHECKING:
     from foundation_lab.analytics.toolkit.query import Data, Names
     from foundation_lab.analytics.toolkit.source import Source
     from foundation_lab.analytics.toolkit.windows import Length
-    from foundation_lab.charts.names import Names as RunNames
+    from foundation_lab.charts.names import NameStyles
     from foundation_lab.documents.blocks import Context
     from foundation_lab.units.clock import Moment
 
@@ -161,7 +161,7 @@ def overview_of(data: Any, query: Query, purpose: Purpose = Purpose.NOTEBOOK) ->
         every = [without_bystanders(run, data) for run in every]
     lanes = lanes_of_runs([(run.label, run.lanes) for run in every])
     for_report = purpose is Purpose.REPORT
-    runs = Runs(without_idle_balancers(every), lanes, origin, windows, is_sweep, for_report)
+    runs = ShownRuns(without_idle_balancers(every), lanes, origin, windows, is_sweep, for_report)
     runs = runs._replace(is_excerpt=(query.start, query.end) != (None, None))
     runs = runs._replace(names=_names(data, runs), has_chosen_streams=bool(query.streams))
     objectives = None
@@ -173,7 +173,7 @@ def overview_of(data: Any, query: Query, purpose: Purpose = Purpose.NOTEBOOK) ->
     return Overview._of(runs, card, objectives)
 
 
-def _context(run: Events, runs: Runs, purpose: Purpose) -> Context:
+def _context(run: Events, runs: ShownRuns, purpose: Purpose) -> Context:
     """Return the line above the verdict on a single run, with any period that was selected."""
     context, scope = (
         context_of(run, with_resources=purpose is not Purpose.SUMMARY),
@@ -184,7 +184,7 @@ def _context(run: Events, runs: Runs, purpose: Purpose) -> Context:
     return replace(context, facts=[*context.facts, f"showing {scope.write.span(*scope.period)}"])
 
 
-def _names(data: Any, runs: Runs) -> RunNames | None:
+def _names(data: Any, runs: ShownRuns) -> NameStyles | None:
     """Return the colours that all results of some recordings have, if these know all streams."""
     recordings = [*data.values()] if isinstance(data, Mapping) else [data]
     if not all(isinstance(each, Events) for each in recordings):

@@ -16,12 +16,12 @@ from foundation_lab.recording.work.kinds import OBSERVED
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from foundation_lab.analytics.overview.runs import Runs
+    from foundation_lab.analytics.overview.runs import ShownRuns
     from foundation_lab.analytics.toolkit.survey import Survey
     from foundation_lab.documents.card import Card
 
 
-def card_of(runs: Runs, survey: Survey[Any], objectives: Card | None) -> Card:
+def card_of(runs: ShownRuns, survey: Survey[Any], objectives: Card | None) -> Card:
     """Return the verdict with the table of streams. Only a sweep has a card of `objectives`."""
     headline, *details = verdict_on(runs, objectives.headline if objectives else "")
     # The analyses decide the context, and the cautions on the runs and their unfinished work.
@@ -36,7 +36,7 @@ def card_of(runs: Runs, survey: Survey[Any], objectives: Card | None) -> Card:
     )
 
 
-def _method(runs: Runs) -> Iterator[str]:
+def _method(runs: ShownRuns) -> Iterator[str]:
     yield from on_durations(runs.labels)
     has_outcomes = any(label.has_outcomes for label in runs.labels)
     if any(label.quantity in OBSERVED.values() for label in runs.labels):
@@ -51,6 +51,6 @@ def _method(runs: Runs) -> Iterator[str]:
         yield Note("", "`lab.compare` tests whether a difference is significant")
 
 
-def _on_runs(runs: Runs, survey: Survey[Any]) -> Iterator[str]:
+def _on_runs(runs: ShownRuns, survey: Survey[Any]) -> Iterator[str]:
     for variant, run in zip(survey.variants, runs.every, strict=True):
         yield from (with_variant(variant.phrase, text) for text in run.cautions)

@@ -18,18 +18,18 @@ from foundation_lab.units.values import SECONDS
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from foundation_lab.analytics.overview.runs import Runs
+    from foundation_lab.analytics.overview.runs import ShownRuns
     from foundation_lab.charts.drawing.chart import Chart
     from foundation_lab.charts.shapes.timeline import Row
 
 
-def chart_of(runs: Runs, title: str) -> Chart:
+def chart_of(runs: ShownRuns, title: str) -> Chart:
     """Return the whole timeline, in the unit or on the clock of the runs."""
     lines = Lines(runs)
     return _chart(lines, title, [*stream_charts(lines), *component_rows(lines)])
 
 
-def overlays(runs: Runs, charted: Sequence[tuple[str, str]]) -> Chart:
+def overlays(runs: ShownRuns, charted: Sequence[tuple[str, str]]) -> Chart:
     """Return a chart of all runs for each pair of a stream and a metric.
 
     A latency without windows of its own, such as p95 or the mean, is shown by the nearest one.
@@ -40,14 +40,14 @@ def overlays(runs: Runs, charted: Sequence[tuple[str, str]]) -> Chart:
     )
 
 
-def resources_chart(runs: Runs) -> Chart | None:
+def resources_chart(runs: ShownRuns) -> Chart | None:
     """Return only the rows of the resources and other components, if there are any."""
     lines = Lines(runs)
     rows = component_rows(lines)
     return _chart(lines, "Resources", rows) if rows else None
 
 
-def method_of(runs: Runs) -> list[str]:
+def method_of(runs: ShownRuns) -> list[str]:
     """Return the clauses on how to read the timeline."""
     length = runs.write.value(runs.windows.length, SECONDS)
     window = f"window of {length} time units" if runs.write.in_model_time else f"{length} window"

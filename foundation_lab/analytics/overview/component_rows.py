@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
     from foundation_lab.analytics.overview.curves import Lines, Pairs
     from foundation_lab.analytics.overview.kinds import Plot
-    from foundation_lab.analytics.overview.runs import Run
+    from foundation_lab.analytics.overview.runs import ShownRun
     from foundation_lab.analytics.overview.tracks import Track
 
 MOST_ROWS: Final = 24
@@ -188,7 +188,7 @@ class _Component:
         return " → ".join(dict.fromkeys(text for _, text in figures))
 
 
-def _figure(run: Run, track: Track, name: str) -> tuple[float, str]:
+def _figure(run: ShownRun, track: Track, name: str) -> tuple[float, str]:
     """Return a total as a number and in words. That of a level is its range."""
     kind, write = KINDS[track.kind], run.scope.write
     _, unit = kind.columns[name]

@@ -32,7 +32,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Mapping, Sequence
 
     from foundation_lab.analytics.overview.limits import Limits
-    from foundation_lab.analytics.overview.runs import Run
+    from foundation_lab.analytics.overview.runs import ShownRun
     from foundation_lab.analytics.stats.floats import Numbers
     from foundation_lab.recording.events import Events
 
@@ -67,7 +67,7 @@ def component_tracks(
     ]
 
 
-def without_idle_balancers(runs: Sequence[Run]) -> list[Run]:
+def without_idle_balancers(runs: Sequence[ShownRun]) -> list[ShownRun]:
     """Remove the balancers that ejected no host in any run or seed. Every replica set has one."""
     balancers = (track for run in runs for track in run.tracks if track.kind == BALANCER)
     active = {track.name for track in balancers if track.totals["max_ejected"] > 0}

@@ -12,7 +12,7 @@ from foundation_lab.analytics.overview.kinds import KINDS, RESOURCE, STREAM
 from foundation_lab.analytics.run_names import Severity, names_among
 from foundation_lab.charts import palette
 from foundation_lab.charts.drawing.labels import short_labels
-from foundation_lab.charts.shapes.curves import Curve, Limit
+from foundation_lab.charts.shapes.curves import Curve, LimitLine
 from foundation_lab.measures.open_figures import bounds_of, has_open, without_open
 from foundation_lab.recording.faults.periods import fault_spans
 from foundation_lab.recording.work.kinds import end_to_end_name
@@ -23,13 +23,13 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from foundation_lab.analytics.overview.kinds import Plot
-    from foundation_lab.analytics.overview.runs import Run, Runs
+    from foundation_lab.analytics.overview.runs import ShownRun, ShownRuns
     from foundation_lab.analytics.overview.tracks import Track
     from foundation_lab.analytics.stats.floats import Numbers
-    from foundation_lab.charts.drawing.marks import Request
-    from foundation_lab.charts.names import Names
+    from foundation_lab.charts.drawing.marks import PointRequest
+    from foundation_lab.charts.names import NameStyles
 
-    Pairs = Sequence[tuple[Run, Track]]
+    Pairs = Sequence[tuple[ShownRun, Track]]
 
 TAIL: Final = "p99"
 """The metric whose windows lead to their slowest requests."""
@@ -46,16 +46,16 @@ class Lines:
         names: The colours and labels of their streams and components.
     """
 
-    def __init__(self, runs: Runs) -> None:
+    def __init__(self, runs: ShownRuns) -> None:
         self.runs, self.names = runs, runs.names or _names_of_tracks(runs)
         self._labels = short_labels(str(run.label) for run in runs.every)
         self._colours = palette.colours_of(str(run.label) for run in _coloured(runs))
 
-    def label(self, run: Run) -> str:
+    def label(self, run: ShownRun) -> str:
         """Return the short name of a run."""
         return self._labels.get(str(run.label), str(run.label))
 
-    def curve(self, run: Run, track: Track, plot: Plot) -> Curve:
+    def curve(self, run: ShownRun, track: Track, plot: Plot) -> Curve:
         """Return the line of a track, named after it."""
         values, note = track.windows[plot.metric], None
         if has_bounds(track, plot.metric):
@@ -111,12 +111,12 @@ def difference(pairs: Pairs, plot: Plot, runs: int) -> float:
     return float(np.ptp(lines, axis=0).mean() / area) if area else 0
 
 
-def limits_of(pairs: Pairs, plot: Plot, names: Names | None = None) -> list[Limit]:
+def limits_of(pairs: Pairs, plot: Plot, names: NameStyles | None = None) -> list[LimitLine]:
     """Return a line over the period of each objective, such as ``p95 ≤ 1 s``.
 
     With `names`, for a chart of several streams, a limit names its streams unless all have it.
     """
-    owners: dict[Limit, dict[str, None]] = {}
+    owners: dict[LimitLine, dict[str, None]] = {}
     for run, track in pairs:
         for limit in track.limits:
             # The chart of the tail also has the limits of latencies that have no chart.
@@ -130,7 +130,7 @@ def limits_of(pairs: Pairs, plot: Plot, names: Names | None = None) -> list[Limi
                 first, last = run.edges[[0, -1]].tolist()
                 period = max(first, start or first), min(last, last if end is None else end)
             text = limit.text(plot.unit, run.scope.write)
-            line = Limit(value, f"{limit.metric if is_other else 'limit'} {text}", period)
+            line = LimitLine(value, f"{limit.metric if is_other else 'limit'} {text}", period)
             owners.setdefault(line, {})[track.name] = None
     if names is None:
         return list(owners)
@@ -143,14 +143,14 @@ def limits_of(pairs: Pairs, plot: Plot, names: Names | None = None) -> list[Limi
     ]
 
 
-def _peak_with_bounds(run: Run, values: Sequence[float], unit: str) -> str:
+def _peak_with_bounds(run: ShownRun, values: Sequence[float], unit: str) -> str:
     """Return the peak, or its bounds if a window with unfinished work may be higher."""
     bounds = [bounds_of(value) for value in values if not math.isnan(bounds_of(value).low)]
     low, high = (max(ends, default=math.nan) for ends in zip(*bounds, strict=True))
     return f"peak {run.scope.write.bounds(low, high, unit)}"
 
 
-def _remarks(run: Run, track: Track, plot: Plot) -> list[str]:
+def _remarks(run: ShownRun, track: Track, plot: Plot) -> list[str]:
     """Return what each window's line cannot show: its bounds, and its unfinished work."""
     if plot.metric != TAIL and not has_bounds(track, plot.metric):
         return []
@@ -163,17 +163,17 @@ def _remarks(run: Run, track: Track, plot: Plot) -> list[str]:
     return remarks
 
 
-def _slowest(track: Track) -> list[Request | None]:
+def _slowest(track: Track) -> list[PointRequest | None]:
     slowest = {} if track.details is None else track.details.slowest
     return [slowest.get(window) for window in range(len(track.windows[TAIL]))]
 
 
-def _coloured(runs: Runs) -> list[Run]:
+def _coloured(runs: ShownRuns) -> list[ShownRun]:
     """Return the later runs that get a colour: of many, five that differ among themselves."""
     first, *later = runs.every
     baseline = {track.name: (first, track) for track in first.tracks if track.kind == STREAM}
 
-    def distance(run: Run) -> float:
+    def distance(run: ShownRun) -> float:
         own = (track for track in run.tracks if track.kind == STREAM and track.name in baseline)
         return sum(
             difference([baseline[track.name], (run, track)], plot, 2)
@@ -189,7 +189,7 @@ def _coloured(runs: Runs) -> list[Run]:
     return [later[place] for place in sorted(order[at] for at in places)]
 
 
-def _names_of_tracks(runs: Runs) -> Names:
+def _names_of_tracks(runs: ShownRuns) -> NameStyles:
     """Return the names of a sweep or of dataframes, whose recordings are not at hand."""
 
     def highest(pairs: Pairs, total: str) -> float:

@@ -16,7 +16,7 @@ from foundation_lab.units.values import OpenFigure, is_number
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Sequence
 
-    from foundation_lab.analytics.overview.runs import Fault, Run, Runs
+    from foundation_lab.analytics.overview.runs import FaultSpan, ShownRun, ShownRuns
     from foundation_lab.analytics.overview.tracks import Track
 
 _Fact = TypeVar("_Fact")
@@ -31,7 +31,7 @@ class Peak(NamedTuple):
     end: float
 
 
-class Tally(NamedTuple):
+class BadWork(NamedTuple):
     """The work of one kind that failed or is stuck.
 
     Attributes:
@@ -53,12 +53,12 @@ class Tally(NamedTuple):
         return _figure(low / self.total, high / self.total)
 
 
-def streams_in(run: Run) -> list[Track]:
+def streams_in(run: ShownRun) -> list[Track]:
     """Return the streams of a run."""
     return [track for track in run.tracks if track.kind == STREAM]
 
 
-def peak_of(run: Run, stream: Track) -> Peak | None:
+def peak_of(run: ShownRun, stream: Track) -> Peak | None:
     """Return the window with the highest p99, unless no work succeeded."""
     windows = stream.windows["p99"]
     places: Iterable[int] = range(len(windows))
@@ -73,13 +73,13 @@ def peak_of(run: Run, stream: Track) -> Peak | None:
     return Peak(stream, _figure(low, high), run.edges[at], run.edges[at + 1])
 
 
-def highest_peak(run: Run) -> Peak | None:
+def highest_peak(run: ShownRun) -> Peak | None:
     """Return the highest p99 of any stream. The declared entities of a SimPy model come first."""
     peaks = filter(None, (peak_of(run, stream) for stream in streams_in(run)))
     return max(peaks, key=lambda one: (run.scope.leads(one.stream.label), one.value), default=None)
 
 
-def peaks_in(runs: Runs) -> list[tuple[Run, Peak]]:
+def peaks_in(runs: ShownRuns) -> list[tuple[ShownRun, Peak]]:
     """Return the highest p99 of all runs, and the lowest peak of the same stream in another."""
     highest = filter(None, map(highest_peak, runs.every))
     if (top := max(highest, key=lambda peak: peak.value, default=None)) is None:
@@ -93,7 +93,7 @@ def peaks_in(runs: Runs) -> list[tuple[Run, Peak]]:
     return _extremes(peaks, lambda peak: (peak.value,))
 
 
-def failures_in(runs: Runs) -> list[tuple[Run, Tally]]:
+def failures_in(runs: ShownRuns) -> list[tuple[ShownRun, BadWork]]:
     """Return the failures of one kind of work in the runs that have the most and the fewest."""
     tallies = [(run, each) for run in runs.every for each in tallies_of(run, "failed")]
     if not tallies:
@@ -103,7 +103,7 @@ def failures_in(runs: Runs) -> list[tuple[Run, Tally]]:
     return _extremes(alike, lambda tally: bounds_of(tally.affected))
 
 
-def faults_during(run: Run, peak: Peak) -> list[Fault]:
+def faults_during(run: ShownRun, peak: Peak) -> list[FaultSpan]:
     """Return the faults in the window of a peak, or else those that its slowest work ran into.
 
     There are none if the peak is hardly above the p99 before the first fault.
@@ -117,7 +117,7 @@ def faults_during(run: Run, peak: Peak) -> list[Fault]:
     return active or [each for each in later if each.start < peak.start + bounds_of(peak.value).low]
 
 
-def tallies_of(run: Run, metric: str) -> list[Tally]:
+def tallies_of(run: ShownRun, metric: str) -> list[BadWork]:
     """Return the `failed` or the `stuck` work of each kind that has outcomes.
 
     Kinds that have any come first, and then requests. A journey fails with one of its requests or
@@ -136,7 +136,7 @@ def tallies_of(run: Run, metric: str) -> list[Tally]:
     return sorted(tallies, key=_priority)
 
 
-def longest_wait(run: Run) -> Track | None:
+def longest_wait(run: ShownRun) -> Track | None:
     """Return the resource with the longest mean wait, or else the busiest."""
 
     def rank(track: Track) -> tuple[float, float]:
@@ -149,23 +149,23 @@ def longest_wait(run: Run) -> Track | None:
 
 
 def _extremes(
-    pairs: Sequence[tuple[Run, _Fact]], size: Callable[[_Fact], tuple[float, ...]]
-) -> list[tuple[Run, _Fact]]:
+    pairs: Sequence[tuple[ShownRun, _Fact]], size: Callable[[_Fact], tuple[float, ...]]
+) -> list[tuple[ShownRun, _Fact]]:
     """Return the largest and the smallest, in the order of their runs."""
     ranked = sorted(range(len(pairs)), key=lambda at: size(pairs[at][1]), reverse=True)
     return [pairs[at] for at in sorted({ranked[0], ranked[-1]})]
 
 
-def _priority(tally: Tally) -> tuple[bool, bool, bool]:
+def _priority(tally: BadWork) -> tuple[bool, bool, bool]:
     return not tally.affected, not tally.streams, tally.noun != REQUESTS.noun
 
 
-def _tally(noun: str, streams: Sequence[Track], metric: str) -> Tally:
+def _tally(noun: str, streams: Sequence[Track], metric: str) -> BadWork:
     counts = {each.name: each.totals[metric] for each in streams}
     names = [name for name, count in counts.items() if bounds_of(count).low]
     names = names or [name for name, count in counts.items() if bounds_of(count).high]
     total = sum(each.totals["count"] for each in streams)
-    return Tally(noun, _sum(counts.values()), int(total), names)
+    return BadWork(noun, _sum(counts.values()), int(total), names)
 
 
 def _sum(counts: Iterable[float]) -> float:

@@ -6,7 +6,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
 from foundation_lab.analytics.overview.facts import faults_during, highest_peak
-from foundation_lab.analytics.overview.runs import Fault
+from foundation_lab.analytics.overview.runs import FaultSpan
 from foundation_lab.charts.drawing.incidents import (
     action_lanes,
     fault_lanes,
@@ -23,7 +23,7 @@ from foundation_lab.telemetry.events.fault import Injected
 from foundation_lab.telemetry.events.request import Finished
 
 if TYPE_CHECKING:
-    from foundation_lab.analytics.overview.runs import Run, Runs
+    from foundation_lab.analytics.overview.runs import ShownRun, ShownRuns
     from foundation_lab.analytics.toolkit.source import Source
     from foundation_lab.charts.drawing.chart import Lane
     from foundation_lab.charts.drawing.incidents import Span
@@ -42,12 +42,12 @@ def lanes_in(source: Source) -> list[Lane]:
     return lanes
 
 
-def faults_in(source: Source) -> list[Fault]:
+def faults_in(source: Source) -> list[FaultSpan]:
     """Return each occurrence of a fault, in order of time."""
     if (run := _run_with_faults(source)) is None:
         return []
     rows = with_downtime(run).sort("start", maintain_order=True)
-    return [Fault(*row) for row in rows.select("kind", "service", "start", "end").iter_rows()]
+    return [FaultSpan(*row) for row in rows.select("kind", "service", "start", "end").iter_rows()]
 
 
 def _run_with_faults(source: Source) -> Events | None:
@@ -56,7 +56,7 @@ def _run_with_faults(source: Source) -> Events | None:
     return None
 
 
-def without_bystanders(run: Run, recording: Events) -> Run:
+def without_bystanders(run: ShownRun, recording: Events) -> ShownRun:
     """Return a run without the faults that are known not to reach the stream of its peak."""
     peak, whole = highest_peak(run), whole_run(recording)
     if peak is None or not faults_during(run, peak):
@@ -84,24 +84,24 @@ def _apart_from(stream: str, run: Recording) -> set[str | None]:
     return every - reached
 
 
-def shown_period(runs: Runs) -> Span:
+def shown_period(runs: ShownRuns) -> Span:
     """Return the ends of the time axis. It includes a warm-up, to show what has been left out."""
     first, last = runs.period
     backdrops = filter(None, (run.scope.backdrop for run in runs.every))
     return min([first, *(one.horizon[0] for one in backdrops if one.warm_up == first)]), last
 
 
-def actions_in(runs: Runs) -> list[Lane]:
+def actions_in(runs: ShownRuns) -> list[Lane]:
     """Return the lanes of the actions."""
     backdrops = [(run.label, run.scope.backdrop) for run in runs.every]
     return action_lanes(backdrops, shown_period(runs), replace(runs.write, decimals=0))
 
 
-def marked(runs: Runs) -> list[Lane]:
+def marked(runs: ShownRuns) -> list[Lane]:
     """Return all lanes of the ruler."""
     period = shown_period(runs)
 
-    def of(run: Run) -> list[Lane]:
+    def of(run: ShownRun) -> list[Lane]:
         backdrop, write = run.scope.backdrop, run.scope.write
         if backdrop is None:
             return []

@@ -15,11 +15,11 @@ from foundation_lab.units.values import COUNT, SECONDS, SHARE, is_number
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from foundation_lab.analytics.overview.runs import Run, Runs
+    from foundation_lab.analytics.overview.runs import ShownRun, ShownRuns
     from foundation_lab.analytics.overview.tracks import Track
 
 
-def figures_of(runs: Runs, *, omits_misses: bool = False) -> list[KeyFigure]:
+def figures_of(runs: ShownRuns, *, omits_misses: bool = False) -> list[KeyFigure]:
     """Return the failures, the slowest stream and the longest wait, or two extreme runs.
 
     `omits_misses` is for a report, in which each missed objective already has a figure.
@@ -47,18 +47,18 @@ def _missed(track: Track) -> set[str]:
     return {limit.metric for limit in limits if limit.verdict.verdict == "missed"}
 
 
-def _of_several(runs: Runs) -> Iterator[KeyFigure]:
+def _of_several(runs: ShownRuns) -> Iterator[KeyFigure]:
     for run, tally in facts.failures_in(runs):
         yield _in_run(_failures(run, tally), run)
     for run, peak in facts.peaks_in(runs):
         yield _in_run(_tail(runs, run, peak), run)
 
 
-def _in_run(figure: KeyFigure, run: Run) -> KeyFigure:
+def _in_run(figure: KeyFigure, run: ShownRun) -> KeyFigure:
     return figure._replace(label=f"{figure.label} in {code(run.label)}")
 
 
-def _failures(run: Run, tally: facts.Tally) -> KeyFigure:
+def _failures(run: ShownRun, tally: facts.BadWork) -> KeyFigure:
     write, reference = run.scope.write, f"of {tally.total:,}"
     if tally.affected:
         reference = f"{write.value(tally.share, SHARE)} {reference}"
@@ -66,7 +66,7 @@ def _failures(run: Run, tally: facts.Tally) -> KeyFigure:
     return KeyFigure(label, value, reference, "bad" if tally.affected else None)
 
 
-def _median(run: Run, stream: Track) -> KeyFigure:
+def _median(run: ShownRun, stream: Track) -> KeyFigure:
     totals = stream.totals
     low, high = map(int, bounds_of(totals["timed"]))
     count = count_text(low, stream.label.noun)
@@ -77,7 +77,7 @@ def _median(run: Run, stream: Track) -> KeyFigure:
     return KeyFigure(percentile_name(stream, "p50"), value, reference)
 
 
-def _tail(runs: Runs, run: Run, peak: facts.Peak) -> KeyFigure:
+def _tail(runs: ShownRuns, run: ShownRun, peak: facts.Peak) -> KeyFigure:
     write = run.scope.write
     reference = f"peak {write.value(peak.value, SECONDS)} at {window_text(runs, run, peak)}"
     value = write.value(peak.stream.totals["p99"], SECONDS)

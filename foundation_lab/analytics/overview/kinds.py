@@ -39,7 +39,7 @@ class Plot(NamedTuple):
     is_harm: bool = False
 
 
-class Kind(NamedTuple):
+class TrackKind(NamedTuple):
     """A kind of track.
 
     Attributes:
@@ -62,7 +62,7 @@ class Kind(NamedTuple):
 _CAPACITY: Final = Plot("capacity", NUMBER, "mean_capacity", floor=1)
 
 KINDS: Final = {
-    STREAM: Kind(
+    STREAM: TrackKind(
         "Streams",
         {
             "count": ("count", COUNT),
@@ -80,7 +80,7 @@ KINDS: Final = {
         ],
         {},
     ),
-    REPLICA_SET: Kind(
+    REPLICA_SET: TrackKind(
         "Replica sets",
         {
             "ready": ("ready replicas", NUMBER),
@@ -96,7 +96,7 @@ KINDS: Final = {
         levels=["ready", "desired", "capacity"],
         notes=["capacity is the sum over the replicas"],
     ),
-    RESOURCE: Kind(
+    RESOURCE: TrackKind(
         "Resources",
         {
             "utilisation": ("utilisation", SHARE),
@@ -130,7 +130,7 @@ KINDS: Final = {
             "waits exclude requests that were never served",
         ],
     ),
-    CACHE: Kind(
+    CACHE: TrackKind(
         "Caches",
         {
             "hit_ratio": ("hit ratio", SHARE),
@@ -141,7 +141,7 @@ KINDS: Final = {
         [Plot("hits", SHARE, "hit_ratio", floor=1), Plot("lookups", PER_SECOND, "lookups")],
         {"hit_ratio": "hit ratio {}"},
     ),
-    BREAKER: Kind(
+    BREAKER: TrackKind(
         "Circuit breakers",
         {
             "time_open": ("time open", SECONDS),
@@ -156,14 +156,14 @@ KINDS: Final = {
         ],
         {"time_open": "open {}", "times_open": "opened {}×", "rejected": "{} rejected"},
     ),
-    BALANCER: Kind(
+    BALANCER: TrackKind(
         "Load balancers",
         {"ejected": ("ejected hosts", NUMBER)},
         [Plot("ejected", NUMBER, "mean_ejected", floor=1, is_harm=True)],
         {"ejected": "{} hosts ejected"},
         levels=["ejected"],
     ),
-    RATE_LIMITER: Kind(
+    RATE_LIMITER: TrackKind(
         "Client rate limiters",
         {"rate_limit": ("rate limit", PER_SECOND)},
         [Plot("limit", PER_SECOND, "mean_rate_limit")],

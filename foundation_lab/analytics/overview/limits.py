@@ -31,7 +31,7 @@ if TYPE_CHECKING:
 _SYNONYMS: Final = {"success": "error_rate", "goodput": "throughput"}
 
 
-class Limit(NamedTuple):
+class TrackLimit(NamedTuple):
     """An objective in the overview's terms, where a success rate of 99 % is an error rate of 1 %.
 
     Attributes:
@@ -51,7 +51,7 @@ class Limit(NamedTuple):
     in_time: float | None = None
 
     @classmethod
-    def of(cls, verdict: Verdict, work: Study | None = None) -> Limit:
+    def of(cls, verdict: Verdict, work: Study | None = None) -> TrackLimit:
         """Translate a verdict. `work` is that of its stream."""
         key = names.split(verdict.name)[1]
         same = (name for name in QUANTILES if names.is_same_key(key, name))
@@ -106,18 +106,18 @@ class Limits:
         self._run = data if isinstance(data, Events) and objectives_in(data.facts) else None
         self.verdicts = () if self._run is None else verdicts_of(self._run)
 
-    def of_stream(self, subject: Subject) -> list[Limit]:
+    def of_stream(self, subject: Subject) -> list[TrackLimit]:
         """Return the limits of a stream."""
         if (stream := subject.stream) is None:
             return []
         work = Study([self._source.replicate_with([subject])])
         verdicts = self._by_stream.get((stream.kind.name, stream.group), [])
-        return [Limit.of(verdict, work) for verdict in verdicts]
+        return [TrackLimit.of(verdict, work) for verdict in verdicts]
 
-    def of_resource(self, name: str) -> list[Limit]:
+    def of_resource(self, name: str) -> list[TrackLimit]:
         """Return the limits of a resource."""
         own = (verdict for verdict in self.verdicts if verdict.client == name)
-        return [Limit.of(verdict) for verdict in own if _is_of_resource(verdict)]
+        return [TrackLimit.of(verdict) for verdict in own if _is_of_resource(verdict)]
 
     @cached_property
     def _by_stream(self) -> dict[tuple[str, str], list[Verdict]]:

@@ -11,7 +11,7 @@ from foundation_lab.analytics.overview.components import component_tracks
 from foundation_lab.analytics.overview.faults import faults_in, lanes_in
 from foundation_lab.analytics.overview.limits import Limits
 from foundation_lab.analytics.overview.pooling import summed_processes, tracks_of
-from foundation_lab.analytics.overview.runs import Purpose, Run
+from foundation_lab.analytics.overview.runs import Purpose, ShownRun
 from foundation_lab.analytics.overview.tracks import stream_tracks
 from foundation_lab.analytics.overview.wording import problems_of
 from foundation_lab.analytics.toolkit.query import Scope
@@ -33,7 +33,7 @@ if TYPE_CHECKING:
 class Observed(NamedTuple):
     """One run, whose streams still lack their metrics, and its work."""
 
-    run: Run
+    run: ShownRun
     work: Replicate
 
 
@@ -47,7 +47,7 @@ def observe_run(
         code = code_by_digest(source.data) if purpose is Purpose.REPORT else code_for(source.data)
         digest = source.data.digest
     tracks = list(stream_tracks(source, edges, limits, code))
-    run = Run(
+    run = ShownRun(
         None, source.scope, number, edges, tracks, limits.verdicts, [], {}, [], [], digest=digest
     )
     if isinstance(recording := source.data, Events):
@@ -73,7 +73,7 @@ def run_of(
     windows: Windows,
     *,
     is_sweep: bool,
-) -> Run:
+) -> ShownRun:
     """Return a run with the metrics of its streams, or all the seeds of a setting as one."""
     seeds, study = [one.run for one in observed], Study([one.work for one in observed])
     number, edges = _edges(scope, origin, windows)

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 import numpy as np
 
-from foundation_lab.analytics.overview.tracks import Details, Failures, Track
+from foundation_lab.analytics.overview.tracks import Details, ErrorGroup, Track
 from foundation_lab.measures.measure import measure
 from foundation_lab.measures.metrics import COLUMNS, Metric
 from foundation_lab.measures.open_figures import column_of, with_numbers
@@ -96,11 +96,11 @@ def _pooled(seeds: Sequence[Track]) -> Track:
 
 
 def _pooled_details(seeds: Sequence[Details]) -> Details:
-    by_error: dict[str, Failures] = {}
+    by_error: dict[str, ErrorGroup] = {}
     for error, total, first, last in chain(*(seed.failures for seed in seeds)):
-        known = by_error.get(error, Failures(error, 0, first, last))
+        known = by_error.get(error, ErrorGroup(error, 0, first, last))
         times = min(known.first, first), max(known.last, last)
-        by_error[error] = Failures(error, known.total + total, *times)
+        by_error[error] = ErrorGroup(error, known.total + total, *times)
     peak = max(filter(None, (seed.peak for seed in seeds)), default=None)
     return Details(list(by_error.values()), peak, {}, seeds[0].label)
 

@@ -25,7 +25,7 @@ from foundation_lab.units.values import COUNT
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
-    from foundation_lab.analytics.overview.runs import Runs
+    from foundation_lab.analytics.overview.runs import ShownRuns
     from foundation_lab.charts.drawing.chart import Chart
     from foundation_lab.charts.page.graphic import Graphic
     from foundation_lab.documents.blocks import Block
@@ -51,13 +51,13 @@ class Overview(Result):
     frame: pl.DataFrame
     resources: pl.DataFrame
     series: pl.DataFrame
-    _runs: Runs = field(kw_only=True)
+    _runs: ShownRuns = field(kw_only=True)
     _card: Card = field(kw_only=True)
     _objectives: Card | None = field(kw_only=True)
     _title = "Overview"
 
     @classmethod
-    def _of(cls, runs: Runs, card: Card, objectives: Card | None) -> Overview:
+    def _of(cls, runs: ShownRuns, card: Card, objectives: Card | None) -> Overview:
         of_streams = {
             name: pl.Int64 if unit == COUNT else pl.Float64
             for name, (_, unit) in KINDS[STREAM].columns.items()
@@ -115,7 +115,7 @@ class Overview(Result):
         return replace(chart, finding=self.headline)
 
 
-def _totals(runs: Runs, kind: str, schema: Mapping[str, Any]) -> pl.DataFrame:
+def _totals(runs: ShownRuns, kind: str, schema: Mapping[str, Any]) -> pl.DataFrame:
     pairs = runs.rows(kind)
     columns: dict[str, list[Any]] = {kind: [track.name for _, track in pairs]}
     bounds = []
@@ -129,7 +129,7 @@ def _totals(runs: Runs, kind: str, schema: Mapping[str, Any]) -> pl.DataFrame:
     return frame.insert_column(0, _labels(runs, [run.label for run, _ in pairs]))
 
 
-def _series(runs: Runs) -> pl.DataFrame:
+def _series(runs: ShownRuns) -> pl.DataFrame:
     labels, rows, edges, every = [], [], [], list[float]()
     for run in runs.every:
         for track in run.tracks:
@@ -148,5 +148,5 @@ def _series(runs: Runs) -> pl.DataFrame:
     return series[np.arange(len(rows)).repeat([len(own) - 1 for own in edges])].hstack(columns)
 
 
-def _labels(runs: Runs, labels: Sequence[Any]) -> pl.Series:
+def _labels(runs: ShownRuns, labels: Sequence[Any]) -> pl.Series:
     return pl.Series(RUN, labels, pl.Series([runs.every[0].label]).dtype)

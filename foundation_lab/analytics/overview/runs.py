@@ -11,7 +11,7 @@ from foundation_lab.analytics.overview.kinds import STREAM
 from foundation_lab.analytics.streams.end_to_end import have_same_figures
 from foundation_lab.recording.in_code import keep_for
 from foundation_lab.recording.work.kinds import JOURNEYS, MESSAGES, REQUESTS, Kind, end_to_end_name
-from foundation_lab.units.clock import Clock
+from foundation_lab.units.clock import WallClock
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from foundation_lab.analytics.toolkit.subjects import Label
     from foundation_lab.analytics.toolkit.windows import Windows
     from foundation_lab.charts.drawing.chart import Lane
-    from foundation_lab.charts.names import Names
+    from foundation_lab.charts.names import NameStyles
     from foundation_lab.units.values import Formatter
 
 
@@ -37,7 +37,7 @@ class Purpose(Enum):
     """It has only the streams, which take much less time."""
 
 
-class Fault(NamedTuple):
+class FaultSpan(NamedTuple):
     """One occurrence of a fault on one target. A crash lasts until its target is back."""
 
     kind: str
@@ -46,7 +46,7 @@ class Fault(NamedTuple):
     end: float
 
 
-class Run(NamedTuple):
+class ShownRun(NamedTuple):
     """One run, or the pooled seeds of one setting.
 
     Attributes:
@@ -74,10 +74,10 @@ class Run(NamedTuple):
     processes: Mapping[str, Mapping[str, int | None]]
     lanes: Sequence[Lane]
     cautions: Sequence[str]
-    faults: Sequence[Fault] = ()
+    faults: Sequence[FaultSpan] = ()
     digest: str = ""
 
-    def without_code(self) -> Run:
+    def without_code(self) -> ShownRun:
         """Return it without the slowest work of each window."""
         tracks = [
             track._replace(details=track.details and track.details._replace(slowest={}))
@@ -86,17 +86,17 @@ class Run(NamedTuple):
         return self._replace(tracks=tracks, digest="")
 
 
-class Runs(NamedTuple):
+class ShownRuns(NamedTuple):
     """The runs, their faults, and the windows that they share from the time `origin` on."""
 
-    every: Sequence[Run]
+    every: Sequence[ShownRun]
     lanes: Sequence[Lane]
     origin: float
     windows: Windows
     is_sweep: bool = False
     for_report: bool = False
     is_excerpt: bool = False
-    names: Names | None = None
+    names: NameStyles | None = None
     has_chosen_streams: bool = False
 
     @property
@@ -121,13 +121,13 @@ class Runs(NamedTuple):
         """The formatter for the time axis. Runs of different dates count from their starts."""
         write = replace(self.every[0].scope.write, decimals=self.windows.decimals)
         if len({run.scope.write.clock.start for run in self.every}) > 1:
-            return replace(write, clock=Clock(None, self.period[1]))
+            return replace(write, clock=WallClock(None, self.period[1]))
         return write
 
-    def without_copies(self) -> Runs:
+    def without_copies(self) -> ShownRuns:
         """Return them without any queue that only repeats a publisher in every run."""
 
-        def is_copy(run: Run, track: Track) -> bool:
+        def is_copy(run: ShownRun, track: Track) -> bool:
             if track.limits or not _is_of(track, MESSAGES):
                 return False
             waiting = {end_to_end_name(each.name) for each in run.tracks if _is_of(each, REQUESTS)}
@@ -144,7 +144,7 @@ class Runs(NamedTuple):
         ]
         return self if self.has_chosen_streams else self._replace(every=every)
 
-    def shown_by(self, owner: object) -> Runs:
+    def shown_by(self, owner: object) -> ShownRuns:
         """Return them with only the code that runs, which then does as long as `owner` lives."""
         every = [
             run if not run.digest or keep_for(owner, run.digest) else run.without_code()
@@ -152,16 +152,16 @@ class Runs(NamedTuple):
         ]
         return self._replace(every=every)
 
-    def by_name(self, kind: str) -> dict[str, list[tuple[Run, Track]]]:
+    def by_name(self, kind: str) -> dict[str, list[tuple[ShownRun, Track]]]:
         """Return the tracks of one kind in their own order, each with its runs."""
-        found: dict[str, list[tuple[Run, Track]]] = {}
+        found: dict[str, list[tuple[ShownRun, Track]]] = {}
         for run in self.every:
             for track in run.tracks:
                 if track.kind == kind:
                     found.setdefault(track.name, []).append((run, track))
         return found
 
-    def rows(self, kind: str) -> list[tuple[Run, Track]]:
+    def rows(self, kind: str) -> list[tuple[ShownRun, Track]]:
         """Return the rows of a table, in which the runs of each name are adjacent."""
         return [pair for pairs in self.by_name(kind).values() for pair in pairs]
 

@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from foundation_lab.analytics.overview.curves import Lines, Pairs
-    from foundation_lab.analytics.overview.runs import Runs
+    from foundation_lab.analytics.overview.runs import ShownRuns
     from foundation_lab.analytics.overview.tracks import Track
 
 MOST_OVERLAYS: Final = 8
@@ -77,7 +77,7 @@ def overlay_charts(lines: Lines, charted: Sequence[tuple[str, str]]) -> list[Pan
     return [_overlay(lines, *chart) for chart in chosen]
 
 
-def _plots(runs: Runs) -> list[Plot]:
+def _plots(runs: ShownRuns) -> list[Plot]:
     """Return the metrics, without the error rate if no stream records its failures."""
     has_outcomes = any(label.has_outcomes for label in runs.labels)
     return [plot for plot in KINDS[STREAM].plots if has_outcomes or plot.metric != "error_rate"]
@@ -138,7 +138,7 @@ def _overlay(lines: Lines, name: str, plot: Plot) -> Panel:
     )
 
 
-def _title(runs: Runs, plot: Plot) -> str:
+def _title(runs: ShownRuns, plot: Plot) -> str:
     if plot.unit != SECONDS:
         return plot.title
     is_observed = any(label.quantity in OBSERVED.values() for label in runs.labels)

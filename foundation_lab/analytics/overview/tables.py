@@ -30,8 +30,8 @@ from foundation_lab.units.values import (
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
-    from foundation_lab.analytics.overview.limits import Limit
-    from foundation_lab.analytics.overview.runs import Run, Runs
+    from foundation_lab.analytics.overview.limits import TrackLimit
+    from foundation_lab.analytics.overview.runs import ShownRun, ShownRuns
     from foundation_lab.analytics.overview.tracks import Track
     from foundation_lab.charts.drawing.incidents import Span
     from foundation_lab.units.values import Formatter
@@ -47,7 +47,7 @@ _MOST_LISTED: Final = 6
 """The errors or periods in a cell. An application can give each failure its own text."""
 
 
-def of_streams(runs: Runs) -> Table:
+def of_streams(runs: ShownRuns) -> Table:
     """Return the metrics of each stream, and the share that met each of its latency limits."""
     pairs = runs.rows(STREAM)
     columns = {column.name: column for column in _totals(runs, STREAM)}
@@ -68,7 +68,7 @@ def of_streams(runs: Runs) -> Table:
     return replace(_of_tracks(runs, STREAM, every, "overview"), title=title, notes=notes)
 
 
-def other_objectives(runs: Runs) -> Table:
+def other_objectives(runs: ShownRuns) -> Table:
     """Return the objectives whose values are in no other table."""
     owners, names, observed, verdicts, notes = [], [], [], [], []
     for run in runs.every:
@@ -86,7 +86,7 @@ def other_objectives(runs: Runs) -> Table:
     return replace(table, notes=[*table.notes, *dict.fromkeys(notes)])
 
 
-def details(runs: Runs) -> list[Section]:
+def details(runs: ShownRuns) -> list[Section]:
     """Return the exact peaks and the failures of the streams, and the tables of all else."""
     tables = {
         "Peaks and failures": _peaks(runs),
@@ -97,7 +97,11 @@ def details(runs: Runs) -> list[Section]:
 
 
 def _table(
-    runs: Runs, owners: Sequence[Run], names: Column, columns: Sequence[Column], sheet: str
+    runs: ShownRuns,
+    owners: Sequence[ShownRun],
+    names: Column,
+    columns: Sequence[Column],
+    sheet: str,
 ) -> Table:
     """Return a table that names the run of each row, if there are several."""
     labels = [str(run.label) for run in owners]
@@ -108,7 +112,7 @@ def _table(
     return table.head(_MOST_IN_REPORT) if runs.for_report else table
 
 
-def _of_tracks(runs: Runs, kind: str, columns: Sequence[Column], sheet: str) -> Table:
+def _of_tracks(runs: ShownRuns, kind: str, columns: Sequence[Column], sheet: str) -> Table:
     pairs = runs.rows(kind)
     names = Column(kind, [track.name for _, track in pairs], TEXT, noun_of(kind))
     return _table(runs, [run for run, _ in pairs], names, columns, sheet)
@@ -163,7 +167,7 @@ class _Periods(Cell):
         return {"start": first, "end": last}
 
 
-def _totals(runs: Runs, kind: str) -> list[Column]:
+def _totals(runs: ShownRuns, kind: str) -> list[Column]:
     """Return a column for each figure. One that applies to none of the rows is not displayed."""
     columns, pairs = [], runs.rows(kind)
     for name, (heading, unit) in KINDS[kind].columns.items():
@@ -190,7 +194,7 @@ def _of_level(tracks: Sequence[Track], name: str, heading: str, unit: str) -> li
     ]
 
 
-def _total(run: Run, track: Track, name: str, unit: str) -> object:
+def _total(run: ShownRun, track: Track, name: str, unit: str) -> object:
     """Return a figure with its limits, such as ``1.2 s ✗ ≤ 1 s``."""
     if name in track.inapplicable:
         return None
@@ -207,13 +211,13 @@ def _total(run: Run, track: Track, name: str, unit: str) -> object:
     return Remarked(_Harm(value) if is_missed else value, "".join(remarks), is_strong=is_missed)
 
 
-def _in_cells(track: Track) -> list[Limit]:
+def _in_cells(track: Track) -> list[TrackLimit]:
     kind = KINDS[track.kind]
     shown = {name: track.totals[name] for name in kind.columns if name not in kind.levels}
     return [limit for limit in track.limits if limit.is_about(shown)]
 
 
-def _in_time(run: Run, track: Track) -> str:
+def _in_time(run: ShownRun, track: Track) -> str:
     write = run.scope.write
     shares = (
         f"{write.value(limit.in_time, SHARE)} within {write.value(limit.at_most, SECONDS)}"
@@ -223,7 +227,7 @@ def _in_time(run: Run, track: Track) -> str:
     return Phrase(", ".join(dict.fromkeys(shares)))
 
 
-def _components(runs: Runs, kind: str) -> Table:
+def _components(runs: ShownRuns, kind: str) -> Table:
     sheet = f"overview {KINDS[kind].title.lower()}"
     notes = list(KINDS[kind].notes)
     if runs.is_sweep:
@@ -233,7 +237,7 @@ def _components(runs: Runs, kind: str) -> Table:
     return replace(_of_tracks(runs, kind, _totals(runs, kind), sheet), notes=notes)
 
 
-def _on_resources(runs: Runs) -> Iterator[str]:
+def _on_resources(runs: ShownRuns) -> Iterator[str]:
     totals = [track.totals for _, track in runs.rows(RESOURCE)]
     kinds = {each["kind"] for each in totals}
     if any(each["min_capacity"] == 0 for each in totals):
@@ -244,7 +248,7 @@ def _on_resources(runs: Runs) -> Iterator[str]:
         yield "a store's wait, queue and requests are those of its gets"
 
 
-def _processes(runs: Runs) -> Table:
+def _processes(runs: ShownRuns) -> Table:
     """Return the plain counts of each process function; a dash if one is unknown."""
     rows = [(run, name, counts) for run in runs.every for name, counts in run.processes.items()]
     names = Column("process", [name for _, name, _ in rows], TEXT)
@@ -278,7 +282,7 @@ class _Peak(Cell):
         return {"": self.value}
 
 
-def _peaks(runs: Runs) -> Table:
+def _peaks(runs: ShownRuns) -> Table:
     pairs, decimals = runs.rows(STREAM), runs.windows.decimals
     write = [replace(run.scope.write, decimals=decimals) for run, _ in pairs]
     failures = [_failures(track, own) for (_, track), own in zip(pairs, write, strict=True)]
@@ -303,7 +307,7 @@ def _starts(peaks: Sequence[object]) -> list[float | None]:
     return [peak.start if isinstance(peak, _Peak) else None for peak in peaks]
 
 
-def _highest_p99(run: Run, track: Track) -> _Peak | None:
+def _highest_p99(run: ShownRun, track: Track) -> _Peak | None:
     peak = peak_of(run, track)
     return peak and _Peak(peak.value, peak.start, peak.end)
 

@@ -9,9 +9,9 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.analytics.overview.kinds import STREAM
-from foundation_lab.analytics.overview.limits import Limit, Limits
+from foundation_lab.analytics.overview.limits import Limits, TrackLimit
 from foundation_lab.analytics.series.grid import Grid
-from foundation_lab.charts.drawing.marks import Request
+from foundation_lab.charts.drawing.marks import PointRequest
 from foundation_lab.charts.request_ids import requests_of, timings_with_ids
 from foundation_lab.measures.items import ROUNDING, State
 from foundation_lab.recording.events import Events
@@ -40,7 +40,7 @@ _PLACE: Final = "__place"
 """A column with the position of each row's stream among the subjects."""
 
 
-class Failures(NamedTuple):
+class ErrorGroup(NamedTuple):
     """The work that failed with one error, and the times of the first and the last failure."""
 
     error: str
@@ -59,9 +59,9 @@ class Details(NamedTuple):
         label: What its durations are.
     """
 
-    failures: Sequence[Failures]
+    failures: Sequence[ErrorGroup]
     peak: tuple[int, float] | None
-    slowest: Mapping[int, Request]
+    slowest: Mapping[int, PointRequest]
     label: Label
 
 
@@ -83,7 +83,7 @@ class Track(NamedTuple):
     name: str
     totals: Mapping[str, Any]
     windows: Mapping[str, Sequence[float]]
-    limits: Sequence[Limit] = ()
+    limits: Sequence[TrackLimit] = ()
     details: Details | None = None
     unfinished: Sequence[int] = ()
     inapplicable: Collection[str] = ()
@@ -102,11 +102,11 @@ def stream_tracks(
 
     Without the code for the `run`, as of a dataframe, a window offers only its slowest id.
     """
-    failures: dict[int, list[Failures]] = defaultdict(list)
-    slowest: dict[int, dict[int, Request]] = defaultdict(dict)
+    failures: dict[int, list[ErrorGroup]] = defaultdict(list)
+    slowest: dict[int, dict[int, PointRequest]] = defaultdict(dict)
     for rows in _finished_rows(source.subjects):
         for place, *figures in _errors(rows, source).iter_rows():
-            failures[place].append(Failures(*figures))
+            failures[place].append(ErrorGroup(*figures))
         for place, window, request in _slowest(rows, edges, run):
             slowest[place][window] = request
 
@@ -164,15 +164,15 @@ def _finished_rows(subjects: Sequence[Subject]) -> Iterator[pl.DataFrame]:
         yield rows.filter(pl.col("start").is_between("first", "last"))
 
 
-def _after_the_run(subject: Subject) -> Iterator[Failures]:
+def _after_the_run(subject: Subject) -> Iterator[ErrorGroup]:
     work = subject.work
     for state, error in _AFTER_THE_RUN.items() if subject.label.has_outcomes else ():
         if len(starts := work.start[work.is_in(state)]):
-            yield Failures(error, len(starts), float(starts[0]), float(starts[-1]))
+            yield ErrorGroup(error, len(starts), float(starts[0]), float(starts[-1]))
 
 
 def _errors(rows: pl.DataFrame, source: Source) -> pl.DataFrame:
-    """Return the `_PLACE` of a stream and the fields of `Failures`, for each of its errors."""
+    """Return the `_PLACE` of a stream and the fields of `ErrorGroup`, for each of its errors."""
     subjects = {place: source.subjects[place] for place in rows[_PLACE].unique()}
     failing = [at for at, one in subjects.items() if one.label.has_outcomes and one.work.failures]
     if not failing:
@@ -190,7 +190,7 @@ def _errors(rows: pl.DataFrame, source: Source) -> pl.DataFrame:
 
 def _slowest(
     rows: pl.DataFrame, edges: Numbers, run: Code | None
-) -> Iterator[tuple[int, int, Request]]:
+) -> Iterator[tuple[int, int, PointRequest]]:
     """Yield the `_PLACE` of a stream and the number of a window, with its slowest success."""
     if "correlation_id" not in rows.columns:
         return

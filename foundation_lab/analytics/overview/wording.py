@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
     from foundation_lab.analytics.objectives.verdicts import Verdict
-    from foundation_lab.analytics.overview.runs import Run, Runs
+    from foundation_lab.analytics.overview.runs import ShownRun, ShownRuns
     from foundation_lab.analytics.overview.tracks import Track
     from foundation_lab.recording.manifest.schema import Facts
 
@@ -41,18 +41,18 @@ def problems_of(facts: Facts) -> list[str]:
     return list(dict.fromkeys(clauses))
 
 
-def verdict_on(runs: Runs, objectives: str) -> list[str]:
+def verdict_on(runs: ShownRuns, objectives: str) -> list[str]:
     """Return the headline and its details, which have the `summary` if objectives leave no room.
 
     Only a sweep has a sentence on its `objectives`. Those of unchosen streams come last.
     """
     scope = "in the whole run, " * runs.is_excerpt
 
-    def on_shown(run: Run) -> str:
+    def on_shown(run: ShownRun) -> str:
         own = _objectives(run, _shown_verdicts(runs, run))
         return "; ".join([*run.problems, *[scope + "; ".join(own)] * bool(own)])
 
-    def on_others(run: Run) -> str:
+    def on_others(run: ShownRun) -> str:
         shown = _shown_verdicts(runs, run)
         others = [each for each in run.verdicts if each not in shown]
         if all(each.met for each in others):
@@ -68,7 +68,7 @@ def verdict_on(runs: Runs, objectives: str) -> list[str]:
     return [sentences([first, summary(runs, period)]), *map(sentence, rest)]
 
 
-def summary(runs: Runs, opening: str = "") -> str:
+def summary(runs: ShownRuns, opening: str = "") -> str:
     """Return the stuck work, the highest p99 and the failures, after some `opening` words."""
     if clauses := [*filter(None, [*_for_each(runs, _stuck), _peaks(runs), _failures(runs)])]:
         return sentences([opening + clauses[0], *clauses[1:]])
@@ -83,12 +83,12 @@ def percentile_name(stream: Track, metric: str) -> str:
     return f"{code(stream.name)} {metric} {'' if quantity == LATENCY else quantity}".rstrip()
 
 
-def window_text(runs: Runs, run: Run, peak: facts.Peak) -> str:
+def window_text(runs: ShownRuns, run: ShownRun, peak: facts.Peak) -> str:
     """Return the window of a peak, with as many decimals as the windows need."""
     return replace(run.scope.write, decimals=runs.windows.decimals).span(peak.start, peak.end)
 
 
-def _for_each(runs: Runs, clause_on: Callable[[Run], str]) -> list[str]:
+def _for_each(runs: ShownRuns, clause_on: Callable[[ShownRun], str]) -> list[str]:
     """Return a clause on each run that has one. Runs share those that are the same."""
     names: dict[str, list[str]] = {}
     for run in runs.every:
@@ -99,13 +99,13 @@ def _for_each(runs: Runs, clause_on: Callable[[Run], str]) -> list[str]:
     return [f"{_runs_text(runs, own)}: {clause}" for clause, own in names.items()]
 
 
-def _runs_text(runs: Runs, names: Sequence[str]) -> str:
+def _runs_text(runs: ShownRuns, names: Sequence[str]) -> str:
     if len(names) == len(runs.every):
         return "every setting" if runs.is_sweep else "every run"
     return first_few(names, _MOST_RUNS)
 
 
-def _shown_verdicts(runs: Runs, run: Run) -> Sequence[Verdict]:
+def _shown_verdicts(runs: ShownRuns, run: ShownRun) -> Sequence[Verdict]:
     """Return the verdicts on the chosen streams, or all if none were chosen."""
     if not runs.has_chosen_streams:
         return run.verdicts
@@ -115,7 +115,7 @@ def _shown_verdicts(runs: Runs, run: Run) -> Sequence[Verdict]:
     return [one for one in run.verdicts if one in judged or (one.undecided and one.client in names)]
 
 
-def _objectives(run: Run, verdicts: Sequence[Verdict]) -> list[str]:
+def _objectives(run: ShownRun, verdicts: Sequence[Verdict]) -> list[str]:
     """Count some objectives of a run, and list all that are not met."""
     if not verdicts:
         return []
@@ -135,7 +135,7 @@ def _objectives(run: Run, verdicts: Sequence[Verdict]) -> list[str]:
 # -- Latency ---------------------------------------------------------------------------------------
 
 
-def _peaks(runs: Runs) -> str:
+def _peaks(runs: ShownRuns) -> str:
     found = sorted(facts.peaks_in(runs), key=lambda pair: -pair[1].value)
     if not found:
         return ""
@@ -148,7 +148,7 @@ def _peaks(runs: Runs) -> str:
     return f"{text} in {code(run.label)}{''.join(rest)}"
 
 
-def _during_faults(run: Run, peak: facts.Peak) -> str:
+def _during_faults(run: ShownRun, peak: facts.Peak) -> str:
     """Return the faults at the time of a peak, and the p99 before the run's first fault."""
     faults = [(each.kind, each.target) for each in facts.faults_during(run, peak)]
     if not faults:
@@ -165,7 +165,7 @@ def _during_faults(run: Run, peak: facts.Peak) -> str:
     return text
 
 
-def _duration(run: Run, value: float) -> str:
+def _duration(run: ShownRun, value: float) -> str:
     write = run.scope.write
     return write.value(value, SECONDS) + " time units" * write.in_model_time
 
@@ -173,12 +173,12 @@ def _duration(run: Run, value: float) -> str:
 # -- Failures --------------------------------------------------------------------------------------
 
 
-def _stuck(run: Run) -> str:
+def _stuck(run: ShownRun) -> str:
     stuck = [each for each in facts.tallies_of(run, "stuck") if each.affected]
     return f"{_counted(stuck)} never finished" if stuck else ""
 
 
-def _failures(runs: Runs) -> str:
+def _failures(runs: ShownRuns) -> str:
     """Return the failures of the run that has most, beside those of the run with the fewest."""
     found = sorted(
         facts.failures_in(runs), key=lambda pair: (-pair[1].affected, not pair[1].streams)
@@ -208,7 +208,7 @@ def _failures(runs: Runs) -> str:
     return text
 
 
-def _counted(tallies: Sequence[facts.Tally]) -> str:
+def _counted(tallies: Sequence[facts.BadWork]) -> str:
     """Return words such as "176 `orders` requests and 3 messages in 2 streams"."""
     texts = []
     for noun, affected, _, streams in tallies:

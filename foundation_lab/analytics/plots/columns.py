@@ -10,7 +10,7 @@ import polars as pl
 
 from foundation_lab.charts.drawing.texts import as_title, shortened
 from foundation_lab.charts.drawing.timeline import Timeline
-from foundation_lab.charts.names import Names
+from foundation_lab.charts.names import NameStyles
 from foundation_lab.charts.palette import BLUE, RED
 from foundation_lab.charts.shapes.curves import Curve, Panel
 from foundation_lab.charts.shapes.lines import MOST_PANELS, lines
@@ -162,7 +162,7 @@ def has_fixed_interval(times: Numbers) -> bool:
 
 def _colour_of(group: str, about: About) -> str:
     """Return the colour of a panel's stream in its run. Its heading may add a noun to the name."""
-    names: Names = about.parts.get("names", Names())
+    names: NameStyles = about.parts.get("names", NameStyles())
     stream = about.parts.get("streams", {}).get(group, group)
     return names.colour(stream) if names.has_key(stream) else BLUE
 

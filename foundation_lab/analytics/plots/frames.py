@@ -30,7 +30,7 @@ from foundation_lab.prose import plain, sentences, statements_of
 from foundation_lab.recording.frames import dataframes
 from foundation_lab.recording.frames.dates import dated
 from foundation_lab.recording.work.kinds import kind_of_rows
-from foundation_lab.units.clock import Clock
+from foundation_lab.units.clock import WallClock
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -94,7 +94,7 @@ def _chart(frame: Any, about: About, column: str | None, time: str) -> Chart:
     if time == "time" and not has_time(rows) and (index := time_index(rows, frame)):
         rows = rows.rename({index: time})
     if about.start is not None:  # as in the other charts of its recording
-        rows = dated(rows, Clock.of(about.start, about.span), ())
+        rows = dated(rows, WallClock.of(about.start, about.span), ())
     if about.analysis == TABLE_OF_A_RUN and column is None:
         example = "count" if "count" in rows.columns else rows.columns[-1]
         raise ValueError(f"This table has several metrics. Select one, such as column={example!r}.")

@@ -12,7 +12,7 @@ from foundation_lab.analytics.objectives.display import (
 from foundation_lab.analytics.objectives.many_values import excerpt_of
 from foundation_lab.charts.drawing.canvas import empty_chart
 from foundation_lab.charts.palette import GREEN, RED
-from foundation_lab.charts.shapes.dots import MOST_LABELLED_ROWS, Column, Dots, dots
+from foundation_lab.charts.shapes.dots import MOST_LABELLED_ROWS, DotColumn, Dots, dots
 from foundation_lab.prose import plain
 from foundation_lab.units.formatting import count_text
 from foundation_lab.units.values import NUMBER, PER_SECOND, SECONDS, SHARE
@@ -20,7 +20,7 @@ from foundation_lab.units.values import NUMBER, PER_SECOND, SECONDS, SHARE
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from foundation_lab.analytics.objectives.table import Cell, ObjectiveTable
+    from foundation_lab.analytics.objectives.table import ObjectiveCell, ObjectiveTable
     from foundation_lab.charts.drawing.chart import Chart
 
 _TITLE: Final = "Objectives"
@@ -38,7 +38,7 @@ def objective_chart(table: ObjectiveTable, *, is_whole: bool) -> Chart:
         if cells := {row: own[target] for row, own in rows if target in own}:
             unknown = sum(cell.runs_inconclusive for cell in cells.values())
             remark = f"{count_text(unknown, 'run')} without a verdict" if unknown else ""
-            column = Column(
+            column = DotColumn(
                 plain(target.subject),
                 _UNITS.get(target.unit, NUMBER),
                 [_runs(cells, is_met=is_met) for is_met in (True, False)],
@@ -58,7 +58,7 @@ def objective_chart(table: ObjectiveTable, *, is_whole: bool) -> Chart:
     )
 
 
-def _runs(cells: Mapping[int, Cell], *, is_met: bool) -> Dots:
+def _runs(cells: Mapping[int, ObjectiveCell], *, is_met: bool) -> Dots:
     """Return the runs that met an objective, or those that missed it."""
     runs = [
         (row, check.observed, cell.figure if check is cell.decisive else "")

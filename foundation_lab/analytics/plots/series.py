@@ -13,7 +13,7 @@ from foundation_lab.analytics.plots.columns import groups_of, sampled, time_of_f
 from foundation_lab.charts.drawing.canvas import empty_chart
 from foundation_lab.charts.shapes import heat_map as shape
 from foundation_lab.charts.shapes.curve_marks import MOST_LINES
-from foundation_lab.charts.shapes.curves import Curve, Panel, Span
+from foundation_lab.charts.shapes.curves import Curve, Panel, Shading
 from foundation_lab.charts.shapes.lines import BANDS, lines
 from foundation_lab.charts.shapes.scale import floats
 
@@ -71,11 +71,11 @@ def warm_up(rows: pl.DataFrame, about: AcrossSeeds) -> Chart:
     """Return each stream's latency, with a line where each setting's warm-up ends."""
     if about.lines is None:
         return empty_chart(about.title, "The result has no values.")
-    spans: dict[str, list[Span]] = {}
+    spans: dict[str, list[Shading]] = {}
     ends = rows.select("stream", "warm_up", setting=pl.Series(about.settings))
     for stream, own in groups_of(ends.filter(pl.col("warm_up") > 0), ["stream"]):
-        spans[stream] = [Span(0, max(own["warm_up"]), "warm-up")]
-        spans[stream] += [Span(end, end, group=setting) for _, end, setting in own.iter_rows()]
+        spans[stream] = [Shading(0, max(own["warm_up"]), "warm-up")]
+        spans[stream] += [Shading(end, end, group=setting) for _, end, setting in own.iter_rows()]
     return _means(about.lines, about, spans)
 
 
@@ -89,7 +89,7 @@ def heat_map(cells: pl.DataFrame, about: About) -> Chart:
         counts[tuple(places)] = floats(own["count"])
         if len(times) > 1:  # the times are the starts of the windows
             times = pl.concat([times, times.tail(1) + times.diff().tail(1)])
-        panels.append(shape.Counts(name, times, [*lows, max(own["high"])], counts))
+        panels.append(shape.BinCounts(name, times, [*lows, max(own["high"])], counts))
     return shape.heat_map(
         "Distribution over time",
         time_of_frame(cells["time"], about),
@@ -129,7 +129,7 @@ def _windows(name: str, rows: pl.DataFrame, about: About) -> Curve:
     return Curve(name, rows["time"], rows["value"], kind="steps", ends=rows["time"] + length)
 
 
-def _means(rows: pl.DataFrame, about: About, spans: dict[str, list[Span]]) -> Chart:
+def _means(rows: pl.DataFrame, about: About, spans: dict[str, list[Shading]]) -> Chart:
     """Return a panel for each series, and a colour for each setting. `spans` are by `group`."""
     panels = []
     for name, own in groups_of(rows, ["series"]):

@@ -15,8 +15,8 @@ from foundation_lab.analytics.utilisation.history import OF_SIMPY
 from foundation_lab.charts.drawing.texts import LONGEST_TOOLTIP, call_name, some_names
 from foundation_lab.charts.palette import BLUE, GREEN, GREY, ORANGE, OUTCOME_COLOURS, RED, SKY
 from foundation_lab.charts.shapes import curves
-from foundation_lab.charts.shapes.bars import Bars, Panel, bars
-from foundation_lab.charts.shapes.dots import Column, Dots, dots
+from foundation_lab.charts.shapes.bars import BarGroup, BarPanel, bars
+from foundation_lab.charts.shapes.dots import DotColumn, Dots, dots
 from foundation_lab.charts.shapes.lanes import moments
 from foundation_lab.charts.shapes.lines import lines
 from foundation_lab.charts.shapes.thinning import MAX_POINTS
@@ -56,13 +56,13 @@ def resource_usage(usage: pl.DataFrame, about: About) -> Chart:
         rows = usage.with_columns(name=pl.concat_str(keys, separator=", "))
         return utilisation.over_time(rows, time)
     waits = [
-        Bars("mean wait", usage["mean_wait"], SKY),
-        Bars("p95 wait", usage["p95_wait"], ORANGE),
+        BarGroup("mean wait", usage["mean_wait"], SKY),
+        BarGroup("p95 wait", usage["p95_wait"], ORANGE),
     ]
     panels = [
         *_utilisation(usage),
-        Panel("wait", SECONDS, waits),
-        Panel("mean queue length", NUMBER, [Bars("", usage["mean_queue"], GREY)]),
+        BarPanel("wait", SECONDS, waits),
+        BarPanel("mean queue length", NUMBER, [BarGroup("", usage["mean_queue"], GREY)]),
     ]
     notes = []
     if 0 < usage["utilisation"].count() < len(usage):  # it would look like 0 %
@@ -76,11 +76,11 @@ def worker_pools(pools: pl.DataFrame, _about: About) -> Chart:
     """Return how busy the workers of each server were, and with what."""
     own, waiting = pools["own_work"], pools["waiting"].fill_null(0)
     shares = [
-        Bars("own work", own, GREEN),
-        Bars("the call that they waited for most", waiting, ORANGE),
-        Bars("other calls", (1 - own - waiting).clip(lower_bound=0), GREY),
+        BarGroup("own work", own, GREEN),
+        BarGroup("the call that they waited for most", waiting, ORANGE),
+        BarGroup("other calls", (1 - own - waiting).clip(lower_bound=0), GREY),
     ]
-    panels = [*_utilisation(pools), Panel("share of the busy time", SHARE, shares, floor=1)]
+    panels = [*_utilisation(pools), BarPanel("share of the busy time", SHARE, shares, floor=1)]
     names = pools.select(pl.concat_str("service", "waits_for", separator=" → ", ignore_nulls=True))
     return bars("How busy the workers were", names["service"].to_list(), panels, is_stacked=True)
 
@@ -88,22 +88,24 @@ def worker_pools(pools: pl.DataFrame, _about: About) -> Chart:
 def agent_activity(agents: pl.DataFrame, _about: About) -> Chart:
     """Return the numbers of messages from and to each agent."""
     counts = [
-        Bars("sent", agents["sent"], BLUE),
-        Bars("handled", agents["handled"], GREEN),
-        Bars("dropped on the way to it", agents["dropped"], RED),
+        BarGroup("sent", agents["sent"], BLUE),
+        BarGroup("handled", agents["handled"], GREEN),
+        BarGroup("dropped on the way to it", agents["dropped"], RED),
     ]
     names = _names(agents, ["agent"])
-    return bars("Messages of each agent", names, [Panel("messages", COUNT, counts)])
+    return bars("Messages of each agent", names, [BarPanel("messages", COUNT, counts)])
 
 
 def model_usage(usage: pl.DataFrame, _about: About) -> Chart:
     """Return the tokens of each group."""
     tokens = [
-        Bars("prompt", usage["prompt_tokens"], BLUE),
-        Bars("completion", usage["completion_tokens"], ORANGE),
+        BarGroup("prompt", usage["prompt_tokens"], BLUE),
+        BarGroup("completion", usage["completion_tokens"], ORANGE),
     ]
     names = _names(usage, usage.columns[: usage.columns.index("calls")])
-    return bars("Use of language models", names, [Panel("tokens", COUNT, tokens)], is_stacked=True)
+    return bars(
+        "Use of language models", names, [BarPanel("tokens", COUNT, tokens)], is_stacked=True
+    )
 
 
 def messages(rows: pl.DataFrame, about: About) -> Chart:
@@ -137,11 +139,11 @@ def critical_path(given: pl.DataFrame, _about: About) -> Chart:
         pl.col("start") - pl.min("start"), row=pl.Series([order[name] for name in names])
     )
     parts = [
-        Bars(outcome, own["duration"], colour, own["row"].to_list(), own["start"])
+        BarGroup(outcome, own["duration"], colour, own["row"].to_list(), own["start"])
         for outcome, colour in OUTCOME_COLOURS.items()
         if len(own := steps.filter(outcome=outcome))
     ]
-    panel = Panel("time since the start", SECONDS, parts)
+    panel = BarPanel("time since the start", SECONDS, parts)
     return bars("What the request waited for", list(order), [panel])
 
 
@@ -152,7 +154,7 @@ def self_times(calls: pl.DataFrame, _about: About) -> Chart:
         .agg(pl.col("self_time").sum())
         .sort("self_time", "kind", "service", descending=[True, False, False])
     )
-    panel = Panel("total self time", SECONDS, [Bars("", totals["self_time"])])
+    panel = BarPanel("total self time", SECONDS, [BarGroup("", totals["self_time"])])
     return bars("Self time of the services", _call_names(totals), [panel])
 
 
@@ -174,20 +176,22 @@ def means(rows: pl.DataFrame, about: About) -> Chart:
     """Return means with their intervals."""
     unit = unit_of_column(about, about.column)
     found = Dots("", range(len(rows)), rows["mean"], interval=(rows["low"], rows["high"]))
-    column = Column(about.column or "value", unit, [found], is_magnitude=unit == SECONDS)
+    column = DotColumn(about.column or "value", unit, [found], is_magnitude=unit == SECONDS)
     return dots("Means", _names(rows, about.groups), [column], in_model_time=about.in_model_time)
 
 
 def metrics_of_groups(table: pl.DataFrame, about: About, columns: Sequence[str]) -> Chart:
     """Return a panel of bars for each column of a table that has no plot of its own."""
-    panels = [Panel(name, unit_of_column(about, name), [Bars("", table[name])]) for name in columns]
+    panels = [
+        BarPanel(name, unit_of_column(about, name), [BarGroup("", table[name])]) for name in columns
+    ]
     return bars(about.title, _names(table, about.groups), panels, in_model_time=about.in_model_time)
 
 
-def _utilisation(rows: pl.DataFrame) -> list[Panel]:
+def _utilisation(rows: pl.DataFrame) -> list[BarPanel]:
     if not rows["utilisation"].count():
         return []
-    return [Panel("utilisation", SHARE, [Bars("", rows["utilisation"])], floor=1)]
+    return [BarPanel("utilisation", SHARE, [BarGroup("", rows["utilisation"])], floor=1)]
 
 
 def _names(rows: pl.DataFrame, keys: Sequence[str]) -> list[str]:

@@ -10,7 +10,7 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.analytics.inputs.frames import require_recording
-from foundation_lab.analytics.plots.windows import Windows
+from foundation_lab.analytics.plots.windows import AxisWindows
 from foundation_lab.analytics.run_names import names_in
 from foundation_lab.analytics.utilisation.history import Array
 from foundation_lab.analytics.utilisation.reading import Usage
@@ -82,7 +82,7 @@ def _chart(
     if not len(used) or usage.last <= usage.first:
         return empty_chart(_TITLE, "No service or resource with slots was used in this recording.")
     timeline = Timeline.of(recording, wall_clock=wall_clock)
-    shown = Windows(timeline, window)
+    shown = AxisWindows(timeline, window)
     edges, notes = usage.edges(shown.grid.length), [f"means {shown.note}"]
     chosen = used[_most_loaded(notes, figures["mean_queue"][used], figures["utilisation"][used])]
     windows = usage.in_windows_by_role(edges, chosen)

@@ -32,7 +32,7 @@ _LOWER_BOUNDS: Final = "where work was still unfinished, the lines are lower bou
 _MOST_WINDOWS: Final = 1_500
 
 
-class Windows:
+class AxisWindows:
     """Windows of a given or a round length that cover a time axis."""
 
     def __init__(self, timeline: Timeline, length: float | str | timedelta | None = None) -> None:

@@ -16,7 +16,7 @@ from foundation_lab.documents.card import Card
 from foundation_lab.prose import sentence, statement_of
 from foundation_lab.recording import reprs
 from foundation_lab.recording.frames import dataframes
-from foundation_lab.units.clock import Clock
+from foundation_lab.units.clock import WallClock
 from foundation_lab.units.formatting import Unit, printable
 from foundation_lab.units.values import NUMBER, PER_SECOND, SECONDS, SHARE, TIME, Formatter
 
@@ -62,7 +62,7 @@ class About:
         backdrop: The period and the faults of the run that the rows are of, if that is known.
         span: The seconds from the first analysed row to the last.
         in_model_time: Whether its times are those of a SimPy model, which states no unit.
-        clock_unit: The unit of their `Clock`, if there is no `backdrop` to tell it.
+        clock_unit: The unit of their `WallClock`, if there is no `backdrop` to tell it.
         lead: The findings. The first is the headline, and the title of the plot.
         notes: What else a reader must know, such as where the data are if the result is empty.
         parts: What else its plot draws, by name.
@@ -98,7 +98,7 @@ class About:
 
     @property
     def shown_unit(self) -> Unit | None:
-        """The unit in which points in time are shown, if it is that of a `Clock`."""
+        """The unit in which points in time are shown, if it is that of a `WallClock`."""
         return self.clock_unit or dataframes.unit_in(self.backdrop)
 
     @property
@@ -118,7 +118,7 @@ class About:
     def write(self) -> Formatter:
         """Formats the values, with times since the start."""
         if unit := self.shown_unit:
-            return Formatter(Clock(unit=unit))
+            return Formatter(WallClock(unit=unit))
         return Formatter(decimals=3)
 
     def blocks_of(self, result: Any, most_rows: int) -> list[Block]:

@@ -18,7 +18,7 @@ from foundation_lab.measures.items import Items, State
 from foundation_lab.measures.measure import measure
 from foundation_lab.measures.periods import started_in
 from foundation_lab.measures.study import Study
-from foundation_lab.measures.tally import Part, tally_of
+from foundation_lab.measures.tally import RunWork, tally_of
 from foundation_lab.recording.aggregates.aggregates import Aggregates, partial_aggregates
 from foundation_lab.recording.aggregates.followed import condensed, started_from
 from foundation_lab.recording.aggregates.sketch import Sample
@@ -31,7 +31,7 @@ if TYPE_CHECKING:
     from collections.abc import Container, Iterator
 
     from foundation_lab.recording.aggregates.summaries import ServiceSummary
-    from foundation_lab.recording.manifest.scenario_layout import Layout
+    from foundation_lab.recording.manifest.scenario_layout import ScenarioLayout
     from foundation_lab.recording.recording import Recording
     from foundation_lab.telemetry.event import Event
 
@@ -53,14 +53,14 @@ def consumer_name(service: str, clients: Container[str]) -> str:
 
 
 def consumers_of(
-    run: Recording | Aggregates, layout: Layout, clients: Container[str]
+    run: Recording | Aggregates, layout: ScenarioLayout, clients: Container[str]
 ) -> Iterator[tuple[Client, Sample]]:
     """Yield the jobs of each consumer and their latencies, for a run that has these clients."""
     for jobs, latencies in (*_servers(run, layout), *_queues(run, layout)):
         yield replace(jobs, name=consumer_name(jobs.name, clients)), latencies
 
 
-def _queues(run: Recording | Aggregates, layout: Layout) -> Iterator[tuple[Client, Sample]]:
+def _queues(run: Recording | Aggregates, layout: ScenarioLayout) -> Iterator[tuple[Client, Sample]]:
     totals = run if isinstance(run, Aggregates) else partial_aggregates(run, {queue.Delivered: []})
     delivering = [str(each.service) for each in totals.groups(queue.Delivered.event_name)]
     names = dict.fromkeys([*layout.queues, *delivering])
@@ -73,7 +73,9 @@ def _queues(run: Recording | Aggregates, layout: Layout) -> Iterator[tuple[Clien
             yield account.client(name), Sample.of(account.successful(name))
 
 
-def _servers(run: Recording | Aggregates, layout: Layout) -> Iterator[tuple[Client, Sample]]:
+def _servers(
+    run: Recording | Aggregates, layout: ScenarioLayout
+) -> Iterator[tuple[Client, Sample]]:
     if not layout.in_background:
         return
     totals = run if isinstance(run, Aggregates) else partial_aggregates(run, _OF_SERVERS)
@@ -90,7 +92,7 @@ def _servers(run: Recording | Aggregates, layout: Layout) -> Iterator[tuple[Clie
 
 
 def _server_of_events(
-    name: str, left: CountedWork, run: Recording, layout: Layout
+    name: str, left: CountedWork, run: Recording, layout: ScenarioLayout
 ) -> tuple[Client, Sample]:
     """Return the finished jobs of a server from their events, with those that it `left`."""
     ended = run.frame(server.Finished, ["time", "service_id", "duration", "outcome"])
@@ -101,7 +103,10 @@ def _server_of_events(
     items = Items.finished(ends - durations, durations, (ended["outcome"] != "ok").to_numpy())
 
     period = run.facts.warm_up or run.horizon[0], run.horizon[1]
-    tallies = {"ended": tally_of(Part(items, run.horizon, np.array([period]))), "open": left.tally}
+    tallies = {
+        "ended": tally_of(RunWork(items, run.horizon, np.array([period]))),
+        "open": left.tally,
+    }
     figures = measure(Study.of(tallies, period))
     late = [each.durations for each in left.unfinished if each.state == State.LATE_OK]
     client = client_of(
@@ -118,7 +123,9 @@ def _server_of_events(
     return client, Sample.of(np.concatenate(latencies))
 
 
-def _counted_server(name: str, run: Aggregates, layout: Layout, left: CountedWork) -> CountedWork:
+def _counted_server(
+    name: str, run: Aggregates, layout: ScenarioLayout, left: CountedWork
+) -> CountedWork:
     started = sum(each.count for each in _groups(server.Called, name, run, layout))
     groups = _groups(server.Finished, name, run, layout)
     ended = sum((Counter(each.labels["outcome"]) for each in groups), Counter[str]())
@@ -133,6 +140,8 @@ def _counted_server(name: str, run: Aggregates, layout: Layout, left: CountedWor
     )
 
 
-def _groups(event: type[Event], name: str, run: Aggregates, layout: Layout) -> list[ServiceSummary]:
+def _groups(
+    event: type[Event], name: str, run: Aggregates, layout: ScenarioLayout
+) -> list[ServiceSummary]:
     """Return the totals of an event for a service, or for each of its replicas."""
     return [each for each in run.groups(event.event_name) if layout.name_of(each.service) == name]

@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from foundation_lab.analytics.streams.account import Account
     from foundation_lab.measures.items import Items
     from foundation_lab.recording.aggregates.sketch import Floats
-    from foundation_lab.recording.manifest.scenario_layout import Layout
+    from foundation_lab.recording.manifest.scenario_layout import ScenarioLayout
     from foundation_lab.recording.recording import Recording
 
 _QUIET: Final = 0.6
@@ -46,7 +46,7 @@ _PREFIXES: Final = {
 }
 
 
-class Load(msgspec.Struct, frozen=True):
+class MeanLoad(msgspec.Struct, frozen=True):
     """The means over a run after its warm-up.
 
     Attributes:
@@ -62,11 +62,11 @@ class Load(msgspec.Struct, frozen=True):
     without_queue: tuple[str, ...] = ()
 
 
-def load_of(run: Recording | Aggregates, usage: Rows, layout: Layout) -> Load:
+def load_of(run: Recording | Aggregates, usage: Rows, layout: ScenarioLayout) -> MeanLoad:
     """Return the load of a run, given the use of its resources."""
     seconds = run.facts.until - (run.facts.warm_up or run.facts.since)
     if seconds <= 0:
-        return Load({}, {})
+        return MeanLoad({}, {})
     utilisation: dict[str, float] = defaultdict(float)
     with_queue = set()
     for row in usage:
@@ -80,7 +80,7 @@ def load_of(run: Recording | Aggregates, usage: Rows, layout: Layout) -> Load:
     for service, duration in _seconds_in_servers(run):
         in_progress[layout.name_of(service)] += duration / seconds
     without_queue = tuple(resource for resource in utilisation if resource not in with_queue)
-    return Load(dict(utilisation), dict(in_progress), without_queue)
+    return MeanLoad(dict(utilisation), dict(in_progress), without_queue)
 
 
 def is_unsettled(account: Account, group: str | None = None) -> bool:
@@ -113,7 +113,7 @@ def has_only_batches(run: Recording | Aggregates) -> bool:
     return bool(_is_between_batches(end - last_start, count, end - begin))
 
 
-def cannot_have_settled(load: Load, finished: int) -> bool:
+def cannot_have_settled(load: MeanLoad, finished: int) -> bool:
     """Estimate `is_unsettled` for aggregates, from the correlation time of an M/M/1 queue."""
     queued = load.utilisation.keys() - load.without_queue
     busiest = max((load.utilisation[resource] for resource in queued), default=0)

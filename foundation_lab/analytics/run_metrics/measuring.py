@@ -21,7 +21,7 @@ from foundation_lab.analytics.run_metrics.freezes import freezes_in, user_second
 from foundation_lab.analytics.run_metrics.hidden_faults import on_hidden_faults
 from foundation_lab.analytics.run_metrics.journeys import QUALIFIED, Wanted, uses_name
 from foundation_lab.analytics.run_metrics.load import (
-    Load,
+    MeanLoad,
     cannot_have_settled,
     has_only_batches,
     is_unsettled,
@@ -30,8 +30,8 @@ from foundation_lab.analytics.run_metrics.load import (
 from foundation_lab.analytics.run_metrics.outcome import (
     LATENCY,
     WINDOWS,
+    ClientWindow,
     Outcome,
-    Window,
 )
 from foundation_lab.analytics.run_metrics.own_values import add_values
 from foundation_lab.analytics.run_metrics.requested import add_requested
@@ -55,7 +55,7 @@ from foundation_lab.recording.entities.counts import process_counts
 from foundation_lab.recording.failures.cautions import caution_on_totals, cautions_on_failures
 from foundation_lab.recording.faults.periods import fault_spans
 from foundation_lab.recording.frames.dataframes import actions_of
-from foundation_lab.recording.manifest.scenario_layout import Layout
+from foundation_lab.recording.manifest.scenario_layout import ScenarioLayout
 from foundation_lab.recording.missing_data.advisories import advisories_on
 from foundation_lab.recording.objectives import names
 from foundation_lab.recording.recording import Recording
@@ -158,7 +158,7 @@ def clients_in(run: Events | Aggregates) -> tuple[Client, ...]:
 
 def streams_in(run: Recording) -> list[Client]:
     """Return the totals of each stream of an outcome, in a fraction of the time that it takes."""
-    consumers = consumers_of(run, Layout.of(run.facts.scenario), clients=())
+    consumers = consumers_of(run, ScenarioLayout.of(run.facts.scenario), clients=())
     kinds, _ = _kinds(run)
     return [*clients_in(run), *(jobs for jobs, _ in consumers), *(each.total for each in kinds)]
 
@@ -192,7 +192,7 @@ def _usual_figures(result: Any, measure: Callable[[Any], Any] | None) -> Outcome
             name: (doubt.statement, doubt.advice)
             for name, doubt in doubtful_utilisations(result.facts).items()
         }
-        layout = Layout.of(result.facts.scenario)
+        layout = ScenarioLayout.of(result.facts.scenario)
         _add_consumers(outcome, result, layout)
         _add_process_counts(outcome, result)
         _add_load(outcome, result, load_of(result, usage, layout), kinds)
@@ -383,7 +383,7 @@ def _is_free(name: str, outcome: Outcome) -> bool:
     return not is_taken and not any(each.rpartition(".")[0] == name for each in outcome.figures)
 
 
-def _add_consumers(outcome: Outcome, run: Recording | Aggregates, layout: Layout) -> None:
+def _add_consumers(outcome: Outcome, run: Recording | Aggregates, layout: ScenarioLayout) -> None:
     clients = [each.name for each in outcome.clients]
     for jobs, latencies in consumers_of(run, layout, clients):
         outcome.consumers += (jobs,)
@@ -391,7 +391,7 @@ def _add_consumers(outcome: Outcome, run: Recording | Aggregates, layout: Layout
 
 
 def _add_load(
-    outcome: Outcome, run: Recording | Aggregates, load: Load, kinds: list[_KindOfWork]
+    outcome: Outcome, run: Recording | Aggregates, load: MeanLoad, kinds: list[_KindOfWork]
 ) -> None:
     """Add how busy the resources were, and whether the run was long enough for their queues."""
     outcome.load = load
@@ -498,7 +498,7 @@ def _awaiting_batches(outcome: Outcome, run: Aggregates) -> Iterator[str]:
             yield work.name
 
 
-def _windows(account: Account, edges: Floats) -> dict[str, list[Window]]:
+def _windows(account: Account, edges: Floats) -> dict[str, list[ClientWindow]]:
     """Return each client's request counts in the windows between `edges`."""
     items, periods = items_of(account.work), windows_between(edges)
     clients = {each.name: items.of_group(each.name) for each in account.groups}
@@ -507,7 +507,7 @@ def _windows(account: Account, edges: Floats) -> dict[str, list[Window]]:
     tally = figures.tally
     counts = np.array([tally.finished, tally.completed, tally.count], int).tolist()
     failed = [None if math.isnan(count) else int(count) for count in figures["failed"].tolist()]
-    rows = list(map(Window, *np.tile(periods.T, len(clients)).tolist(), *counts, failed))
+    rows = list(map(ClientWindow, *np.tile(periods.T, len(clients)).tolist(), *counts, failed))
     return {name: rows[at * WINDOWS : (at + 1) * WINDOWS] for at, name in enumerate(clients)}
 
 

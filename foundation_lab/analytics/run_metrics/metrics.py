@@ -14,7 +14,7 @@ from foundation_lab.analytics.objectives.indicators.readings import reading_of_t
 from foundation_lab.analytics.objectives.indicators.subjects import ambiguous, no_outcomes_in_simpy
 from foundation_lab.analytics.objectives.indicators.waiters import NOT_GRANTED, too_few_granted
 from foundation_lab.analytics.objectives.judge import (
-    Reading,
+    RunFigure,
 )
 from foundation_lab.analytics.objectives.verdicts import shown_stream
 from foundation_lab.analytics.run_metrics import journeys
@@ -33,7 +33,7 @@ from foundation_lab.measures.measure import measure, measure_tally
 from foundation_lab.measures.open_figures import bounds_of, gap_between, with_numbers
 from foundation_lab.measures.study import Study
 from foundation_lab.recording.aggregates import intervals
-from foundation_lab.recording.aggregates.intervals import Interval
+from foundation_lab.recording.aggregates.intervals import IntervalEstimate
 from foundation_lab.recording.aggregates.tail_interval import reported_percentile
 from foundation_lab.recording.objectives import names as vocabulary, parts
 from foundation_lab.recording.work.declared.entities import HOW_TO_DECLARE
@@ -72,7 +72,7 @@ PER_SECOND: Final = "1/s"
 _UNITS: Final[dict[vocabulary.Unit | None, str]] = {"time": SECONDS, "rate": PER_SECOND}
 
 _OBSERVED: Final = {kind.plural: quantity for kind, quantity in OBSERVED.items()}
-"""The word for the duration of undeclared SimPy work, by its `Reading.plural`."""
+"""The word for the duration of undeclared SimPy work, by its `RunFigure.plural`."""
 
 _TITLES: Final = {
     "success": "success rate",
@@ -95,7 +95,7 @@ _MOST_SPANS: Final = 6
 """Likewise, the spans or entities of a run that has no other work."""
 
 
-class Metric(NamedTuple):
+class RunMetric(NamedTuple):
     """A number that each run has.
 
     Attributes:
@@ -182,7 +182,7 @@ class Metric(NamedTuple):
         """Return its value in one run, an `OpenFigure` with its bounds, or ``None``."""
         if not self.is_of_vocabulary:
             return self._stored(outcome)
-        # Tables ask for thousands of figures, and most are stored ones that need no `Reading`.
+        # Tables ask for thousands of figures, and most are stored ones that need no `RunFigure`.
         work, key = self._work_in(outcome), _last_key(self.name)
         if work and not work.bounds and key in definitions.METRICS and not outcome.readings:
             return work.figure(key)
@@ -191,17 +191,17 @@ class Metric(NamedTuple):
             return OpenFigure.between(*reading.bounds)
         return reading.value
 
-    def reading(self, outcome: Outcome) -> Reading:
+    def reading(self, outcome: Outcome) -> RunFigure:
         """Return its value in one run, with the facts that a verdict on it needs."""
         own = None if self.is_measured else outcome.readings.get(self.name)
         if isinstance(own, str) and own and parts.selection_in(self.name):
-            own = Reading(None, obstacle=own)  # this run lacks the value
-        if isinstance(own, Reading):
+            own = RunFigure(None, obstacle=own)  # this run lacks the value
+        if isinstance(own, RunFigure):
             return own
         whose = vocabulary.split(self.name)[0] if self.stream is None else self.stream
         stream = outcome.stream(whose)
         work, plural = stream or (outcome.total, (outcome.work or REQUESTS).plural)
-        reading = Reading(None, work, outcome.defects, plural)
+        reading = RunFigure(None, work, outcome.defects, plural)
         if not self.is_of_vocabulary:
             is_starved = too_few_granted(self.name, outcome.all_figures)
             obstacle = NOT_GRANTED if is_starved else None
@@ -234,7 +234,7 @@ class Metric(NamedTuple):
         """Return the number of complete runs without a `figure`, or with NaN in its list."""
         return sum(self._is_missing(each) for each in outcomes if each.error is None)
 
-    def estimate(self, outcomes: Sequence[Outcome], confidence: float = 0.95) -> Interval:
+    def estimate(self, outcomes: Sequence[Outcome], confidence: float = 0.95) -> IntervalEstimate:
         """Return its estimate from several runs of one setting.
 
         If work of unknown outcome gives it bounds, there is no estimate, and the interval spans
@@ -246,7 +246,7 @@ class Metric(NamedTuple):
         ceiling = max(ceiling_of(outcomes, self.stream), found.estimate)
         return found._replace(high=min(found.high, ceiling))
 
-    def _estimate(self, outcomes: Sequence[Outcome], confidence: float) -> Interval:
+    def _estimate(self, outcomes: Sequence[Outcome], confidence: float) -> IntervalEstimate:
         if self.kind == "percentile" and len(outcomes) > 1 and not self._has_bounds(outcomes):
             samples = [run.samples[self.source] for run in outcomes if self.source in run.samples]
             return reported_percentile(samples, self.q, confidence)
@@ -266,17 +266,17 @@ class Metric(NamedTuple):
                 return found
             pooled = OpenFigure.between(found.estimate or 0.0, upper.estimate or 0.0)
         if found.low is None and not has_bounds:
-            return Interval(pooled)
+            return IntervalEstimate(pooled)
         ends = [pooled, bounds_of(pooled).high, found.low, upper.estimate, upper.high]
         low, high = (float(end(each for each in ends if each is not None)) for end in (min, max))
-        return Interval(None if isinstance(pooled, OpenFigure) else pooled, low, high)
+        return IntervalEstimate(None if isinstance(pooled, OpenFigure) else pooled, low, high)
 
     def difference(
         self,
         pairs: Sequence[tuple[Outcome, Outcome]],
         confidence: float,
         estimates: Sequence[float | None] = (),
-    ) -> Interval:
+    ) -> IntervalEstimate:
         """Return its change from the first to the second run of pairs with the same seed.
 
         Pass the `estimates` of all first and of all second runs, if they are at hand.
@@ -288,7 +288,7 @@ class Metric(NamedTuple):
         has_bounds = self._has_bounds([run for pair in runs for run in pair])
         changes = [(gap_between if has_bounds else self.change)(*pair) for pair in figures]
         if not runs or (has_bounds and not any(changes)):
-            return Interval()
+            return IntervalEstimate()
         if self.kind != "percentile" and not self.is_latency:
             return intervals.mean(changes, confidence)
 
@@ -417,7 +417,9 @@ class Metric(NamedTuple):
         figure = with_numbers(rows[0]).values[definition.name] if rows else math.nan
         return None if math.isnan(figure) else figure
 
-    def _interval(self, values: list[Any], counts: list[float], confidence: float) -> Interval:
+    def _interval(
+        self, values: list[Any], counts: list[float], confidence: float
+    ) -> IntervalEstimate:
         match self.kind:
             case "flag":
                 return intervals.wilson(sum(values), len(values), confidence)
@@ -468,10 +470,10 @@ def each_value_of(name: str, outcomes: Sequence[Outcome]) -> list[str]:
 
 
 def _was_read(name: str, outcomes: Sequence[Outcome]) -> bool:
-    return any(isinstance(run.readings.get(name), Reading) for run in outcomes)
+    return any(isinstance(run.readings.get(name), RunFigure) for run in outcomes)
 
 
-def metric_named(name: str, outcomes: Sequence[Outcome]) -> Metric:
+def metric_named(name: str, outcomes: Sequence[Outcome]) -> RunMetric:
     """Return a metric of some runs.
 
     Raises:
@@ -503,7 +505,7 @@ def require_one_meaning(name: str, outcomes: Iterable[Outcome]) -> None:
                 metric_named(name, [outcome])
 
 
-def with_declared_unit(metric: Metric, outcomes: Sequence[Outcome]) -> Metric:
+def with_declared_unit(metric: RunMetric, outcomes: Sequence[Outcome]) -> RunMetric:
     """Return a built-in metric with its unit, if a SimPy model declares one."""
     if metric.is_measured or metric.kind == "events" or not any(o.time_unit for o in outcomes):
         return metric
@@ -565,7 +567,7 @@ def needs_events(metrics: Sequence[str]) -> bool:
     )
 
 
-def extra_columns(wanted: Iterable[str], outcomes: Sequence[Outcome]) -> list[Metric]:
+def extra_columns(wanted: Iterable[str], outcomes: Sequence[Outcome]) -> list[RunMetric]:
     """Return those of some metrics that a frame of runs shows in addition to the figures."""
     readable = [name for name in dict.fromkeys(wanted) if _of_vocabulary(name, outcomes)]
     metrics = (metric_named(name, outcomes) for name in readable)
@@ -727,9 +729,11 @@ def note_on_work(outcomes: Sequence[Outcome]) -> str | None:
     return f"the metrics describe {described}" if kinds else None
 
 
-def percentile_of_sample(name: str, sample: str, q: float, outcomes: Sequence[Outcome]) -> Metric:
+def percentile_of_sample(
+    name: str, sample: str, q: float, outcomes: Sequence[Outcome]
+) -> RunMetric:
     """Return any percentile of one of the `Outcome.samples`."""
-    metric = Metric(name, "percentile", sample, q)
+    metric = RunMetric(name, "percentile", sample, q)
     whose, key = vocabulary.split(sample)
     if key != LATENCY:  # it is a list that the model returned
         return metric
@@ -748,7 +752,7 @@ def _as_measured(name: str, outcomes: Sequence[Outcome]) -> str:
     return f"{prefix}.{key}" if any(prefix in run.streams for run in outcomes) else name
 
 
-def _percentile(name: str, outcomes: Sequence[Outcome]) -> Metric | None:
+def _percentile(name: str, outcomes: Sequence[Outcome]) -> RunMetric | None:
     whose, key = vocabulary.split(name.removeprefix(BUILT_IN))
     q = vocabulary.percentile_of(key)
     if q is None or (not _ALWAYS_PERCENTILE.fullmatch(key) and _event(name, outcomes)):
@@ -760,17 +764,17 @@ def _percentile(name: str, outcomes: Sequence[Outcome]) -> Metric | None:
     for sample in (RESULT + returned_list, returned_list):
         if any(sample in each.samples for each in outcomes):
             is_measured = _is_measured(returned_list, outcomes)
-            return Metric(name, "percentile", sample, q, is_measured=is_measured)
+            return RunMetric(name, "percentile", sample, q, is_measured=is_measured)
     return None
 
 
-def _figure(name: str, outcomes: Sequence[Outcome]) -> Metric | None:
+def _figure(name: str, outcomes: Sequence[Outcome]) -> RunMetric | None:
     figures: list[Any] = [each.figures[name] for each in outcomes if name in each.figures]
     values = [each for each in figures if each is not None]
     kinds = set(map(type, values))
     is_measured = _is_measured(name, outcomes)
     if kinds == {bool}:
-        return Metric(name, "flag", name, is_measured=is_measured)
+        return RunMetric(name, "flag", name, is_measured=is_measured)
     is_numeric = bool(figures) and str not in kinds
     have_all_failed = all(each.error for each in outcomes)  # then any name may be right
     if not (is_numeric or have_all_failed):
@@ -781,23 +785,23 @@ def _figure(name: str, outcomes: Sequence[Outcome]) -> Metric | None:
         not is_measured and _are_in_seconds(outcomes) and _last_key(name) in definitions.LATENCIES
     )
     kind: Final = "share" if is_share else "mean"
-    return Metric(name, kind, name, is_latency=is_latency, is_measured=is_measured)
+    return RunMetric(name, kind, name, is_latency=is_latency, is_measured=is_measured)
 
 
-def _of_service(name: str, outcomes: Sequence[Outcome]) -> Metric | None:
+def _of_service(name: str, outcomes: Sequence[Outcome]) -> RunMetric | None:
     """Return a figure of a service with slots; ``None`` if the name is not meant as one."""
     if any(name in each.usage for each in outcomes):
-        return Metric(
+        return RunMetric(
             name, "share" if names_a_share(name) else "mean", name, is_wait=name.endswith("_wait")
         )
     return None
 
 
-def _of_vocabulary(name: str, outcomes: Sequence[Outcome]) -> Metric | None:
+def _of_vocabulary(name: str, outcomes: Sequence[Outcome]) -> RunMetric | None:
     """Return a metric of a stream, such as ``web.error_rate``, or one measured on request."""
     whose, key = vocabulary.split(name.removeprefix(BUILT_IN))
     q = vocabulary.percentile_of(key)
-    requested = (each for run in outcomes if isinstance(each := run.readings.get(name), Reading))
+    requested = (each for run in outcomes if isinstance(each := run.readings.get(name), RunFigure))
     if reading := next(requested, None):
         source, plural = REQUESTED + name, reading.plural
     elif key in definitions.METRICS and (q is None or any(whose in o.streams for o in outcomes)):
@@ -808,7 +812,7 @@ def _of_vocabulary(name: str, outcomes: Sequence[Outcome]) -> Metric | None:
     else:
         return None
     is_time = vocabulary.unit_of(key) == "time" and _are_in_seconds(outcomes)
-    metric = Metric(
+    metric = RunMetric(
         name,
         "share" if vocabulary.is_share(key) else "mean",
         source,
@@ -834,13 +838,13 @@ def _unknown_of_service(name: str, outcomes: Sequence[Outcome]) -> UnknownName |
     return None
 
 
-def _event(name: str, outcomes: Sequence[Outcome]) -> Metric | None:
+def _event(name: str, outcomes: Sequence[Outcome]) -> RunMetric | None:
     if not _are_simulations(outcomes):
         return None
     if known := catalogue.get(name):
-        return Metric(name, "events", known.event_name)
+        return RunMetric(name, "events", known.event_name)
     if any(name in each.events for each in outcomes):
-        return Metric(name, "events", name)
+        return RunMetric(name, "events", name)
     return None
 
 

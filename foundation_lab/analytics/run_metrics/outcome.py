@@ -8,13 +8,13 @@ from typing import Final, NamedTuple
 import msgspec
 import numpy as np
 
-from foundation_lab.analytics.objectives.judge import Reading
+from foundation_lab.analytics.objectives.judge import RunFigure
 from foundation_lab.analytics.objectives.verdicts import Verdict
 from foundation_lab.analytics.run_metrics.downstream import Traced
 from foundation_lab.analytics.run_metrics.freezes import Freeze
 from foundation_lab.analytics.run_metrics.journeys import is_of_work
 from foundation_lab.analytics.run_metrics.load import (
-    Load,
+    MeanLoad,
 )
 from foundation_lab.analytics.streams import backlog as backlogs
 from foundation_lab.analytics.streams.account import Client
@@ -62,7 +62,7 @@ _STREAM_COLUMNS: Final = (
 Figure = bool | int | float | str | None
 
 
-class Window(NamedTuple):
+class ClientWindow(NamedTuple):
     """A client's request counts in one time window.
 
     Attributes:
@@ -81,7 +81,7 @@ class Window(NamedTuple):
     failed: int | None
 
 
-class Line(NamedTuple):
+class CodeLine(NamedTuple):
     """A line of the user's code."""
 
     file: str
@@ -157,15 +157,15 @@ class Outcome(msgspec.Struct, omit_defaults=True):
     samples: dict[str, Sample] = {}
     clients: tuple[Client, ...] = ()
     events: dict[str, int] = {}
-    windows: dict[str, list[Window]] = {}
+    windows: dict[str, list[ClientWindow]] = {}
     faults: list[tuple[float, float, str]] = []
     consumers: tuple[Client, ...] = ()
-    load: Load | None = None
+    load: MeanLoad | None = None
     ends: tuple[Outcome, ...] = ()
     verdicts: tuple[Verdict, ...] = ()
     work: Kind | None = None
     total: Client | None = None
-    line: Line | None = None
+    line: CodeLine | None = None
     is_refusal: bool = False
     measured: tuple[str, ...] = ()
     kinds: tuple[tuple[Kind, Client], ...] = ()
@@ -179,7 +179,7 @@ class Outcome(msgspec.Struct, omit_defaults=True):
     doubts: dict[str, tuple[str, str]] = {}
     declared: tuple[str, ...] = ()
     cautions: tuple[Caution, ...] = ()
-    readings: dict[str, Reading | str] = {}
+    readings: dict[str, RunFigure | str] = {}
     stream_backlogs: dict[str, backlogs.Backlog] = {}
     unread_queues: tuple[str, ...] = ()
     traced: tuple[Traced, ...] = ()
@@ -219,7 +219,7 @@ class Outcome(msgspec.Struct, omit_defaults=True):
         found = {
             names.split(name)[0]: (reading.work, reading.plural)
             for name, reading in self.readings.items()
-            if isinstance(reading, Reading) and reading.work is not None and is_of_work(name)
+            if isinstance(reading, RunFigure) and reading.work is not None and is_of_work(name)
         }
         return found | self.streams
 
@@ -233,7 +233,7 @@ class Outcome(msgspec.Struct, omit_defaults=True):
         if not split_selection(whose)[1]:
             return self.streams.get(whose) or self.all_streams.get(whose)
         reading = self.readings.get(names.join(whose, "count"))
-        if isinstance(reading, Reading) and reading.work is not None:
+        if isinstance(reading, RunFigure) and reading.work is not None:
             return reading.work, reading.plural
         return None
 

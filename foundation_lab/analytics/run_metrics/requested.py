@@ -14,7 +14,7 @@ from foundation_lab.analytics.objectives.indicators.doubts import doubt_on
 from foundation_lab.analytics.objectives.indicators.each_value import for_each_value
 from foundation_lab.analytics.objectives.indicators.readings import Meter, reading_of_totals
 from foundation_lab.analytics.objectives.indicators.subjects import Unmeasurable
-from foundation_lab.analytics.objectives.judge import Reading
+from foundation_lab.analytics.objectives.judge import RunFigure
 from foundation_lab.analytics.run_metrics.outcome import Outcome
 from foundation_lab.analytics.run_metrics.resources import OF_SERVICES
 from foundation_lab.errors import UnknownName
@@ -92,7 +92,9 @@ def add_requested(outcome: Outcome, result: object, metrics: Iterable[str]) -> N
             outcome.doubts.setdefault(whose, (doubt.statement, doubt.advice))
 
 
-def parts_of(metrics: list[str], run: Events) -> tuple[dict[str, Reading | str], dict[str, Sample]]:
+def parts_of(
+    metrics: list[str], run: Events
+) -> tuple[dict[str, RunFigure | str], dict[str, Sample]]:
     """Return the readings and samples that an outcome lacks for some metrics with attributes."""
     outcome = Outcome()
     wanted = {name: Objective.named(name) for name in _with_parts(run, metrics)}
@@ -143,7 +145,7 @@ def _add_closer_readings(
                 outcome.readings[name] = meter.read(Objective.named(name))
             except Unmeasurable as error:
                 work, plural = outcome.streams[whose]
-                outcome.readings[name] = Reading(None, work, plural=plural, obstacle=str(error))
+                outcome.readings[name] = RunFigure(None, work, plural=plural, obstacle=str(error))
             except UnknownName:  # only outcomes have a server's background jobs
                 continue
 

@@ -46,7 +46,7 @@ def combined(tables: list[pl.DataFrame], window: float) -> pl.DataFrame:
     return pl.DataFrame(rows, schema=_SCHEMA)
 
 
-def mean_of(values: Numbers, *, is_share: bool = False) -> intervals.Interval:
+def mean_of(values: Numbers, *, is_share: bool = False) -> intervals.IntervalEstimate:
     """Return the mean of the values that are known, with its interval."""
     known = values[np.isfinite(values)]
     if is_share:
@@ -54,19 +54,21 @@ def mean_of(values: Numbers, *, is_share: bool = False) -> intervals.Interval:
     return _at_least_zero(intervals.mean(known.tolist(), _CONFIDENCE), known)
 
 
-def _pooled(means: Numbers, counts: Numbers, *, is_share: bool) -> intervals.Interval:
+def _pooled(means: Numbers, counts: Numbers, *, is_share: bool) -> intervals.IntervalEstimate:
     """Return the mean of all seeds' work together, given each seed's mean and amount of work."""
     means, counts = means[counts > 0], counts[counts > 0]
     # Work without a mean has an unknown outcome. Leaving it out would keep only the lucky seeds.
     if not len(means) or np.isnan(means).any():
-        return intervals.Interval()
+        return intervals.IntervalEstimate()
     if is_share:
         return intervals.rate(means.tolist(), counts.tolist(), _CONFIDENCE)
     pooled = intervals.weighted_mean(means.tolist(), counts.tolist(), _CONFIDENCE)
     return _at_least_zero(pooled, means)
 
 
-def _at_least_zero(interval: intervals.Interval, values: Numbers) -> intervals.Interval:
+def _at_least_zero(
+    interval: intervals.IntervalEstimate, values: Numbers
+) -> intervals.IntervalEstimate:
     """Return an interval without its negative part, if the values are such as a rate or a queue."""
     if interval.low is None or values.min() < 0:
         return interval

@@ -26,7 +26,7 @@ _SWEEP: Final = "use `lab.sweep(model, seeds=10)`"
 _MORE_DATA: Final = "analyse a longer period"
 
 
-class Outcome(StrEnum):
+class Conclusion(StrEnum):
     """What an analysis concludes about the effect that it looks for. It equals its text."""
 
     FOUND = "found"
@@ -34,7 +34,7 @@ class Outcome(StrEnum):
     NOT_FOUND = "not found"
 
     @classmethod
-    def of(cls, *, is_significant: bool, is_large: bool) -> Outcome:
+    def of(cls, *, is_significant: bool, is_large: bool) -> Conclusion:
         """Return the outcome of one test.
 
         >>> print(Outcome.of(is_significant=False, is_large=is_large_change(0.019, 3.6)))
@@ -45,7 +45,7 @@ class Outcome(StrEnum):
         return cls.UNDECIDED if is_large else cls.NOT_FOUND
 
     @classmethod
-    def of_all(cls, outcomes: Iterable[Outcome | None]) -> Outcome | None:
+    def of_all(cls, outcomes: Iterable[Conclusion | None]) -> Conclusion | None:
         """Return the outcome of a result with several tests; ``None`` if there was none.
 
         Something is found if any test found it, and nothing is there only if all say so.

@@ -87,7 +87,7 @@ class PairedTest(NamedTuple):
     p_value: float | None
 
 
-class Mark(NamedTuple):
+class Marking(NamedTuple):
     """Whether a `PairedTest` is marked, and its confidence level after the correction."""
 
     is_marked: bool
@@ -117,7 +117,7 @@ def is_marked(
 
 def marks_of(
     tests: Sequence[PairedTest], confidence: float, *, are_sections: bool = False
-) -> list[Mark]:
+) -> list[Marking]:
     """Apply `is_marked` to some tests that are made together, with Holm's correction.
 
     The sections of single runs have little statistical power. Once the runs are known to differ,
@@ -134,5 +134,5 @@ def marks_of(
         else:
             is_clear, rivals = bool(verdict), int(np.sum(known >= (p_value if verdict else 0)))
         found = is_marked(test.metric, test.before, test.after, test.least, is_clear=is_clear)
-        marks.append(Mark(bool(found), 1 - (1 - confidence) / max(rivals, 1)))
+        marks.append(Marking(bool(found), 1 - (1 - confidence) / max(rivals, 1)))
     return marks

@@ -64,7 +64,7 @@ def log_ratios(before: Numbers, after: Numbers) -> Numbers:
 
 def paired_test(
     changes: Numbers, overall: float, confidence: float, *, are_sections: bool = False
-) -> intervals.Interval:
+) -> intervals.IntervalEstimate:
     """Test the `overall` change of some pooled work, given its change in each replicate.
 
     This is the test of `lab.compare`, and of the marks in a sweep's table. One bad seed can move a
@@ -78,7 +78,7 @@ def paired_test(
 
 def latency_difference(
     seeds: Numbers, before: float, after: float, confidence: float
-) -> intervals.Interval:
+) -> intervals.IntervalEstimate:
     """Return the change of a pooled latency, with the interval and p-value of its `paired_test`.
 
     `seeds` has a row for each side. If their ratios have the interval 1.1 to 1.3, a latency of 2 s
@@ -91,19 +91,21 @@ def latency_difference(
     difference = after - before
     _, low, high, p_value = paired_test(log_ratios(*seeds), difference, confidence)
     if low is None or high is None or not math.isfinite(difference):
-        return intervals.Interval(difference)
+        return intervals.IntervalEstimate(difference)
     ends = np.array([low, high])
     if min(before, after) > 0:
         ends = before * np.expm1(ends)
     else:  # there is no ratio, so undo what `change_size` does instead
         ends = np.sign(ends) * _base(before, after) * np.expm1(np.abs(ends))
     low, high = ends.tolist()
-    return intervals.Interval(difference, min(low, difference), max(high, difference), p_value)
+    return intervals.IntervalEstimate(
+        difference, min(low, difference), max(high, difference), p_value
+    )
 
 
 def mean_effect(
     effects: Numbers, confidence: float, *, are_sections: bool = False
-) -> intervals.Interval:
+) -> intervals.IntervalEstimate:
     """Estimate an effect from its replicates, and test whether it differs from zero.
 
     Replicates are either seeds or consecutive sections of one run. Adjacent sections share queue

@@ -63,7 +63,7 @@ _STREAMS: Final = Description(
 )
 
 
-class Source(NamedTuple):
+class TableSource(NamedTuple):
     """The title of a table, and the function that computes it."""
 
     title: str
@@ -107,19 +107,21 @@ def expression_of(recording: Events, name: str) -> str:
 
 def source_of(
     entry_type: Any, entries: Callable[[Events], Sequence[Any]], about: Description | None = None
-) -> Source:
+) -> TableSource:
     """Return the source of a table with a row for each entry, by default as its type describes."""
     title = (about or entry_type.about).title
-    return Source(title, lambda run: tabulate(entry_type, entries(run), formatter_of(run), about))
+    return TableSource(
+        title, lambda run: tabulate(entry_type, entries(run), formatter_of(run), about)
+    )
 
 
-def _of_services(kind: Any) -> Source:
+def _of_services(kind: Any) -> TableSource:
     return source_of(kind, lambda run: summaries(run, kind))
 
 
 PLAIN_SOURCES: Final = {
-    "errors": Source("Failures by origin", failures_by_origin),
-    "error_budget": Source("Error budget", budget_table),
+    "errors": TableSource("Failures by origin", failures_by_origin),
+    "error_budget": TableSource("Error budget", budget_table),
     "faults": source_of(
         incidents.FaultPlan, lambda run: incidents.fault_plans(incidents.faults(run))
     ),
@@ -180,15 +182,15 @@ def _events(recording: Events) -> Table:
 
 
 _SOURCES: Final = PLAIN_SOURCES | {
-    "objectives": Source("Objectives", _objectives),
-    "clients": Source(Client.about.title, _clients),
+    "objectives": TableSource("Objectives", _objectives),
+    "clients": TableSource(Client.about.title, _clients),
     "streams": source_of(periods.Period, periods.totals, _STREAMS),
     "periods": source_of(periods.Period, periods.periods),
     "model_stores": source_of(simpy_models.ModelStore, simpy_models.model_stores),
-    "timings": Source(Timing.about.title, _timings),
-    "failures": Source(Failure.about.title, _failures),
-    "protocols": Source(agents.SESSIONS.title, agents.sessions_table),
-    "agents": Source("Messages by agent", agents.agents_table),
-    "tokens": Source("Tokens by agent and model", tokens_table),
-    "events": Source("Events", _events),
+    "timings": TableSource(Timing.about.title, _timings),
+    "failures": TableSource(Failure.about.title, _failures),
+    "protocols": TableSource(agents.SESSIONS.title, agents.sessions_table),
+    "agents": TableSource("Messages by agent", agents.agents_table),
+    "tokens": TableSource("Tokens by agent and model", tokens_table),
+    "events": TableSource("Events", _events),
 }

@@ -21,7 +21,7 @@ import polars as pl
 from foundation_lab.analytics.results.description import Description
 from foundation_lab.analytics.streams.latency import Latency, latencies
 from foundation_lab.recording.cache.remembered import once_per_run
-from foundation_lab.recording.counts_over_time import Tally
+from foundation_lab.recording.counts_over_time import EmitterCounts
 from foundation_lab.telemetry.event import subject_of
 
 if TYPE_CHECKING:
@@ -68,9 +68,9 @@ class ServiceSummary(msgspec.Struct, frozen=True):
 
 
 @once_per_run
-def tally_of(recording: Events) -> Tally:
+def tally_of(recording: Events) -> EmitterCounts:
     """Return the number of events by service."""
-    return Tally(recording)
+    return EmitterCounts(recording)
 
 
 def summaries(recording: Events, cls: type[T]) -> tuple[T, ...]:
@@ -230,7 +230,11 @@ class _Rows:
     """
 
     def __init__(
-        self, recording: Events, tally: Tally, measures: tuple[_Measure, ...], by: str | None
+        self,
+        recording: Events,
+        tally: EmitterCounts,
+        measures: tuple[_Measure, ...],
+        by: str | None,
     ) -> None:
         self.recording = recording
         self.tally = tally

@@ -33,14 +33,14 @@ MOST_FAULTS: Final = 4
 
 @with_metrics(METRICS)
 class Period(msgspec.Struct, frozen=True):
-    """The work of one stream in one `Part` of a run. Each metric is a further field.
+    """The work of one stream in one `RunPhase` of a run. Each metric is a further field.
 
     A run is divided at the start and the end of each fault. A fault that repeats counts from its
     first occurrence to its last. More than `MOST_FAULTS` faults are merged into one period.
 
     Attributes:
         stream: The stream.
-        period: The `Part.period`.
+        period: The `RunPhase.period`.
         fault: The faults that were active.
         start: The start of the period in virtual seconds.
         end: Its end.
@@ -77,11 +77,11 @@ def periods_by_fault(recording: Events) -> tuple[Period, ...]:
 
 def totals(recording: Events) -> tuple[Period, ...]:
     """Return the work of each stream over the whole run."""
-    return measured(recording, [Part("all", *recording.horizon)], attrgetter("label"))
+    return measured(recording, [RunPhase("all", *recording.horizon)], attrgetter("label"))
 
 
 def measured(
-    recording: Events, parts: Sequence[Part], name_of_faults: Callable[[Part], str | None]
+    recording: Events, parts: Sequence[RunPhase], name_of_faults: Callable[[RunPhase], str | None]
 ) -> tuple[Period, ...]:
     """Return the work of each stream in some parts of a run."""
     edges = [(part.start, part.end) for part in parts]
@@ -100,7 +100,7 @@ def measured(
     )
 
 
-class Part(NamedTuple):
+class RunPhase(NamedTuple):
     """A part of a run, and the faults that were active in it.
 
     Its `period` is ``before``, ``during``, ``between``, ``after`` or ``all``.
@@ -129,7 +129,7 @@ class Part(NamedTuple):
         return ", ".join(labels) or None
 
 
-def parts_by_fault(recording: Events) -> list[Part]:
+def parts_by_fault(recording: Events) -> list[RunPhase]:
     """Return the parts into which the starts and ends of the faults divide a run."""
     plans, (begin, end) = fault_plans(faults(recording)), recording.horizon
     times = sorted(time for plan in plans for time in (plan.start, plan.end))
@@ -138,13 +138,13 @@ def parts_by_fault(recording: Events) -> list[Part]:
         if passed(edges[-1], now=time) and passed(time, now=end):
             edges.append(time)
     if edges == [begin]:
-        return [Part("during" if plans else "all", begin, end, plans)]
+        return [RunPhase("during" if plans else "all", begin, end, plans)]
     parts = []
     for start, until in pairwise([*edges, end]):
         middle = (start + until) / 2
         active = tuple(plan for plan in plans if are_merged or plan.start < middle < plan.end)
         if times[0] < middle < times[-1]:
-            parts.append(Part("during" if active else "between", start, until, active))
+            parts.append(RunPhase("during" if active else "between", start, until, active))
         else:
-            parts.append(Part("before" if middle < times[0] else "after", start, until))
+            parts.append(RunPhase("before" if middle < times[0] else "after", start, until))
     return parts

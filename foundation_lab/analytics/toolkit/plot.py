@@ -17,8 +17,8 @@ from foundation_lab.charts.palette import (
     NAME_COLOURS,
     ordered_colours,
 )
-from foundation_lab.charts.shapes.bars import Bars, Histogram, Panel, bars, histograms
-from foundation_lab.charts.shapes.dots import Column, Dots, dots
+from foundation_lab.charts.shapes.bars import BarGroup, BarPanel, Histogram, bars, histograms
+from foundation_lab.charts.shapes.dots import DotColumn, Dots, dots
 from foundation_lab.charts.shapes.scale import first
 from foundation_lab.errors import warn_without_failing
 from foundation_lab.measures.open_figures import AT_LEAST, GAPS
@@ -94,11 +94,11 @@ def _percentiles(frame: pl.DataFrame, data: PlotData) -> Chart:
     if "error_rate" in values.columns:
         rows = values.with_columns(name=pl.Series(data.names))
         rows = rows.sort(metrics[-1], descending=True, nulls_last=True, maintain_order=True)
-        column = Column(data.quantity, data.units[0], _dots(rows, metrics), is_magnitude=True)
+        column = DotColumn(data.quantity, data.units[0], _dots(rows, metrics), is_magnitude=True)
         return dots(data.title, rows["name"].to_list(), [column], in_model_time=in_model_time)
     notes: list[str] = []
     columns = [
-        Column(name, data.units[row], _dots(values[row], metrics), is_magnitude=True)
+        DotColumn(name, data.units[row], _dots(values[row], metrics), is_magnitude=True)
         for row, name in enumerate(first(data.names, _MOST_SERIES, "series", notes))
     ]
     return dots(data.title, [""], columns, notes=notes, in_model_time=in_model_time)
@@ -157,8 +157,8 @@ def _breakdown(frame: pl.DataFrame, data: PlotData, of_run: Mapping[str, str]) -
         parts = []
         for _, name, phase, *times in own.iter_rows():
             colour, is_waiting = colours.get(name, GREY), phase == "waiting"
-            parts.append(Bars(f"{name} ({phase})", times, colour, is_hatched=is_waiting))
-        panels.append(Panel("mean duration", SECONDS, parts, heading))
+            parts.append(BarGroup(f"{name} ({phase})", times, colour, is_hatched=is_waiting))
+        panels.append(BarPanel("mean duration", SECONDS, parts, heading))
     in_model_time = data.scope.write.in_model_time
     return bars(data.title, list(_JOURNEYS), panels, is_stacked=True, in_model_time=in_model_time)
 
@@ -177,7 +177,8 @@ def _columns(frame: pl.DataFrame, data: PlotData) -> Chart:
     if len(units) > 1:
         units.pop("count", None)
     panels = [
-        Panel(column_label(name), unit, [Bars("", frame[name])]) for name, unit in units.items()
+        BarPanel(column_label(name), unit, [BarGroup("", frame[name])])
+        for name, unit in units.items()
     ]
     return bars(data.title, data.names, panels, in_model_time=data.scope.write.in_model_time)
 

@@ -39,7 +39,7 @@ def curve_chart(data: PlotData) -> Chart:
         own = [curve for curve in data.curves if curve.panel == heading]
         own.sort(key=lambda curve: data.variants.index(curve.variant))
         spans = [
-            shapes.Span(*span, "anomaly", palette.UNUSUAL_COLOUR, group=curve.variant)
+            shapes.Shading(*span, "anomaly", palette.UNUSUAL_COLOUR, group=curve.variant)
             for curve in own
             for span in curve.spans
         ]

@@ -9,7 +9,7 @@ import numpy as np
 
 from foundation_lab.measures.durations import Durations
 from foundation_lab.measures.items import Items, Numbers
-from foundation_lab.measures.tally import Part, tally_of
+from foundation_lab.measures.tally import RunWork, tally_of
 from foundation_lab.recording.aggregates.sketch import Sample
 from foundation_lab.recording.events import Events
 
@@ -55,7 +55,7 @@ def as_tallies(run: Replicate, periods: Numbers, *, is_sketched: bool) -> Replic
     """Return a run without its items, which can still be measured in some periods."""
     edges, tallies = periods.clip(*run.selected), {}
     for label, work in run.streams.items():
-        tally = tally_of(Part(work, run.horizon, edges)) if isinstance(work, Items) else work
+        tally = tally_of(RunWork(work, run.horizon, edges)) if isinstance(work, Items) else work
         tallies[label] = _sketched(tally) if is_sketched else tally
     return replace(run, streams=tallies, tallied=list(map(tuple, edges.tolist())))
 

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, Final, Generic, NamedTuple, TypeVar
 
 import polars as pl
 
-from foundation_lab.analytics.stats.decision import Outcome
+from foundation_lab.analytics.stats.decision import Conclusion
 from foundation_lab.analytics.streams.unfinished import Unfinished
 from foundation_lab.analytics.toolkit.result import Analysis, Curve, PlotData
 from foundation_lab.analytics.toolkit.wording import unfinished as wording
@@ -32,7 +32,7 @@ from foundation_lab.units.values import COUNT, NUMBER, TEXT, TIME, Formatter
 if TYPE_CHECKING:
     from foundation_lab.analytics.toolkit.query import Query, Scope
     from foundation_lab.analytics.toolkit.subjects import Label
-    from foundation_lab.charts.names import Names
+    from foundation_lab.charts.names import NameStyles
 
 Summary = TypeVar("Summary")
 Part = TypeVar("Part")
@@ -130,7 +130,7 @@ class Survey(Generic[Summary]):
     cautions: Sequence[str] = ()
     system: str = ""
     length: str = ""
-    names: Names | None = None
+    names: NameStyles | None = None
 
     @property
     def leftovers(self) -> list[wording.Leftover]:
@@ -167,7 +167,7 @@ class Survey(Generic[Summary]):
         columns: Mapping[str, str],
         rows: Sequence[Row],
         *,
-        outcome: Outcome | None = None,
+        outcome: Conclusion | None = None,
         footer: Sequence[str] = (),
         cautions: Sequence[str] = (),
         findings: Sequence[str] = (),
@@ -182,7 +182,7 @@ class Survey(Generic[Summary]):
         """
         if any(variant.scope.omits_stuck_work for variant in self.variants):
             headline += " (excluding stuck work)"
-            outcome = Outcome.UNDECIDED if outcome is Outcome.NOT_FOUND else outcome
+            outcome = Conclusion.UNDECIDED if outcome is Conclusion.NOT_FOUND else outcome
         shown = [row for row in rows if not row.is_copy]
         if len(shown) < len(rows):
             excerpt = _without_copies(rows, excerpt)

@@ -12,8 +12,8 @@ from foundation_lab.analytics.utilisation.history import (
     RATE_LIMITER,
     WITHOUT_SLOTS,
     Array,
-    History,
     Integral,
+    UsageHistory,
     ratio,
     rounding_error,
 )
@@ -34,7 +34,7 @@ _MOST_PAIRS: Final = 1_000_000
 """If there are more pairs of a hold and a wait than this, only a sample of the holds is used."""
 
 
-class Link(NamedTuple):
+class Blocker(NamedTuple):
     """A resource that the holders of another resource use while the latter is full.
 
     Attributes:
@@ -60,7 +60,7 @@ class Link(NamedTuple):
         return own / (own + 1 - self.utilisation) if self.utilisation < 1 else self.utilisation
 
 
-def lacks_slots(history: History) -> Array:
+def lacks_slots(history: UsageHistory) -> Array:
     """Return for each step whether more slots would help. In a paused queue, they would not."""
     steps = history.steps
     is_shared = np.array([each.is_shared for each in history.resources], bool)
@@ -73,11 +73,11 @@ def lacks_slots(history: History) -> Array:
 
 
 def links_of_holders(
-    history: History,
+    history: UsageHistory,
     period: tuple[float, float],
     requesters: Requesters,
     may_be_blocked: Array,
-) -> dict[int, list[Link]]:
+) -> dict[int, list[Blocker]]:
     """For each resource that may be blocked, return the resources that its holders wait for.
 
     Time is weighted by the length of the outer resource's queue.
@@ -120,10 +120,10 @@ def links_of_holders(
         backlog[outer].clip(min=_LEAST_USE_OF_A_SUPPLY),
         _inner_utilisations(history, weight, outer, inner),
     )
-    found: dict[int, list[Link]] = {}
+    found: dict[int, list[Blocker]] = {}
     columns = (each.tolist() for each in (outer, inner, np.nan_to_num(shares), utilisations))
     for holder, *fields in zip(*columns, strict=True):
-        link = Link(*fields)
+        link = Blocker(*fields)
         if link.blocked >= NEGLIGIBLE:  # no other link can be a cause, and this is costly
             own = every_hold[spans.resource[every_hold] == holder]
             link = link._replace(own_share=_own_share(history, requesters, weight, own, link.inner))
@@ -132,8 +132,8 @@ def links_of_holders(
 
 
 def links_of_supplies(
-    history: History, period: tuple[float, float], who: Array, queues: Array
-) -> dict[int, Link]:
+    history: UsageHistory, period: tuple[float, float], who: Array, queues: Array
+) -> dict[int, Blocker]:
     """Return, for each store or container without slots, the resource that its suppliers need.
 
     The suppliers are those that put while others wait to get, or that get while others wait to put.
@@ -164,11 +164,11 @@ def links_of_supplies(
     weight = Integral(steps, steps.waiting, *period)
     utilisations = _inner_utilisations(history, weight, outer, inner)
     columns = (each.tolist() for each in (outer, inner, utilisations))
-    return {supply: Link(used, 0, busy) for supply, used, busy in zip(*columns, strict=True)}
+    return {supply: Blocker(used, 0, busy) for supply, used, busy in zip(*columns, strict=True)}
 
 
 def _own_share(
-    history: History, requesters: Requesters, weight: Integral, holds: Array, inner: int
+    history: UsageHistory, requesters: Requesters, weight: Integral, holds: Array, inner: int
 ) -> float:
     """Return the fraction of the inner resource's use that began within holds of an outer one."""
     spans = history.spans
@@ -187,7 +187,9 @@ def _own_share(
     return min(own_time * len(holds) / len(searched) / time_of(uses), 1)
 
 
-def _inner_utilisations(history: History, weight: Integral, outer: Array, inner: Array) -> Array:
+def _inner_utilisations(
+    history: UsageHistory, weight: Integral, outer: Array, inner: Array
+) -> Array:
     """Return the utilisation of each inner resource, sampled while its outer one lacks slots."""
     steps = history.steps
     instants = weight.times_of(outer, (np.arange(_SAMPLE_COUNT) + 0.5) / _SAMPLE_COUNT)
@@ -199,7 +201,7 @@ def _inner_utilisations(history: History, weight: Integral, outer: Array, inner:
 
 
 def _waits_during_holds(
-    history: History, requesters: Requesters, holds: Array, waits: Array, error: float
+    history: UsageHistory, requesters: Requesters, holds: Array, waits: Array, error: float
 ) -> tuple[Array, Array, Array]:
     """Return the waits for other resources that the holders began during each hold.
 

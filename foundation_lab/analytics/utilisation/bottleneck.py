@@ -31,7 +31,7 @@ import numpy as np
 from foundation_lab.analytics.utilisation.actors import Requesters
 from foundation_lab.analytics.utilisation.blocking import (
     NEGLIGIBLE,
-    Link,
+    Blocker,
     lacks_slots,
     links_of_holders,
     links_of_supplies,
@@ -41,8 +41,8 @@ from foundation_lab.analytics.utilisation.history import (
     RATE_LIMITER,
     WITHOUT_SLOTS,
     Array,
-    History,
-    Resource,
+    UsageHistory,
+    UsedResource,
     ratio,
     rounding_error,
 )
@@ -88,12 +88,12 @@ class _Evidence(NamedTuple):
     """What is known of each resource, and the amount of lost time that is `negligible`."""
 
     queues: Array
-    causes: dict[int, Link]
+    causes: dict[int, Blocker]
     utilisations: Array
     negligible: float
 
 
-def unknown_use(history: History, figures: Figures) -> Bottleneck | None:
+def unknown_use(history: UsageHistory, figures: Figures) -> Bottleneck | None:
     """Return an unknown bottleneck if the use of a resource that may be it was not recorded."""
     has_waits = figures["mean_wait"] > NEGLIGIBLE * figures["mean_hold"]
     lacks_capacity = np.isnan(figures["capacity"]) & ~history.with_hidden_limits()
@@ -105,7 +105,7 @@ def unknown_use(history: History, figures: Figures) -> Bottleneck | None:
 
 
 def unless_in_doubt(
-    found: Bottleneck, resources: Sequence[Resource], figures: Figures
+    found: Bottleneck, resources: Sequence[UsedResource], figures: Figures
 ) -> Bottleneck:
     """Return an unknown bottleneck if more waits at a store without a role than at the one found.
 
@@ -127,7 +127,7 @@ def unless_in_doubt(
 
 
 def find_bottleneck(
-    history: History,
+    history: UsageHistory,
     period: tuple[float, float],
     requesters: Callable[[], Requesters | None],
     time_in_system: Callable[[], TimeInSystem],
@@ -155,8 +155,8 @@ def find_bottleneck(
     lost = losses * _mean_service(history, total - waited.sum(), period)
     queues = np.where(waited + lost >= NEGLIGIBLE * held, waited + lost, 0)
 
-    links: dict[int, list[Link]] = {}
-    causes: dict[int, Link] = {}
+    links: dict[int, list[Blocker]] = {}
+    causes: dict[int, Blocker] = {}
     clauses, who = [], None
     may_be_blocked = (queues > 0) & ~_is_leaf(history)
     if may_be_blocked.any() and len(names) > 1:
@@ -195,7 +195,7 @@ def find_bottleneck(
     return Bottleneck(names[found], waits_for, tuple(clauses), share, *chain)
 
 
-def _charged(queues: Array, causes: dict[int, Link]) -> tuple[Array, Array]:
+def _charged(queues: Array, causes: dict[int, Blocker]) -> tuple[Array, Array]:
     """Return the resource to which each queue is charged, and the total charge of each resource."""
     roots = np.array([_root(each, causes) for each in range(len(queues))])
     return roots, np.bincount(roots, queues, len(queues))
@@ -230,7 +230,7 @@ def _other_suspect(found: int, evidence: _Evidence, is_rival: Array) -> int | No
     return None
 
 
-def _is_rival(history: History, found: int, replicas: Mapping[str, Collection[str]]) -> Array:
+def _is_rival(history: UsageHistory, found: int, replicas: Mapping[str, Collection[str]]) -> Array:
     """Return whether each resource is another one, and not the same in another replica."""
     own = history.resources[found]
     fellows = {name for members in replicas.values() if own.service in members for name in members}
@@ -239,7 +239,7 @@ def _is_rival(history: History, found: int, replicas: Mapping[str, Collection[st
     return is_rival
 
 
-def _on_replies(history: History, found: int) -> tuple[str, ...]:
+def _on_replies(history: UsageHistory, found: int) -> tuple[str, ...]:
     """Return why the bottleneck is unknown if most waiting may be for the workers of a queue."""
     may_be_replies = history.having("other")[found] and history.in_role(QUEUE).any()
     return (
@@ -247,7 +247,7 @@ def _on_replies(history: History, found: int) -> tuple[str, ...]:
     )
 
 
-def _losses(history: History, is_short: Array, period: tuple[float, float]) -> Array:
+def _losses(history: UsageHistory, is_short: Array, period: tuple[float, float]) -> Array:
     """Return the service times that stand for the requests that each resource lost while short.
 
     A request that gives up counts once, besides its wait. One that a SimPy model withdraws at once
@@ -260,7 +260,7 @@ def _losses(history: History, is_short: Array, period: tuple[float, float]) -> A
     return history.sums(lost.resource, is_short[when] * np.where(lost.length, 1, if_rejected))
 
 
-def _mean_service(history: History, served: float, period: tuple[float, float]) -> float:
+def _mean_service(history: UsageHistory, served: float, period: tuple[float, float]) -> float:
     """Return the time that work did not wait, for each request to the most used resource."""
     spans, (first, last) = history.spans, period
     is_granted = (spans.phase == GRANTED) & (spans.end >= first) & (spans.end <= last)
@@ -268,13 +268,13 @@ def _mean_service(history: History, served: float, period: tuple[float, float]) 
     return float(served / granted) if served > 0 and granted else last - first
 
 
-def _is_leaf(history: History) -> Array:
+def _is_leaf(history: UsageHistory) -> Array:
     """Return for each resource whether it has no holders that could wait in another queue."""
     servers = resource_kinds("server").keys() & leaf_kinds(None, "server")
     return history.having(*servers, *_LEAF_KINDS)
 
 
-def _offered_load(history: History, period: tuple[float, float], held: Array) -> Array:
+def _offered_load(history: UsageHistory, period: tuple[float, float], held: Array) -> Array:
     """Return the utilisation that each resource would need in order to serve all its requests."""
     spans, (first, last) = history.spans, period
     is_asked = (spans.phase <= WAITING) & (spans.start >= first) & (spans.start <= last)
@@ -283,11 +283,11 @@ def _offered_load(history: History, period: tuple[float, float], held: Array) ->
     return ratio(held * asked, granted * _slot_seconds(history, period))
 
 
-def _slot_seconds(history: History, period: tuple[float, float]) -> Array:
+def _slot_seconds(history: UsageHistory, period: tuple[float, float]) -> Array:
     return history.integrals(np.nan_to_num(history.steps.capacity, posinf=0), *period)
 
 
-def _cause(links: list[Link], load: float) -> Link | None:
+def _cause(links: list[Blocker], load: float) -> Blocker | None:
     """Return the link to what limits the throughput more than the held resource, if anything."""
     unblocked = 1 - sum(each.blocked for each in links)
     is_too_small = load * unblocked > 1
@@ -300,7 +300,7 @@ def _cause(links: list[Link], load: float) -> Link | None:
     return max(limits, key=lambda each: each.blocked, default=None)
 
 
-def _root(resource: int, causes: dict[int, Link]) -> int:
+def _root(resource: int, causes: dict[int, Blocker]) -> int:
     """Return the end of a chain of causes; in a cycle, the first resource that recurs."""
     seen = set()
     while resource in causes and resource not in seen:
@@ -309,7 +309,7 @@ def _root(resource: int, causes: dict[int, Link]) -> int:
     return resource
 
 
-def _longest_held_up(history: History, found: int, evidence: _Evidence) -> list[str]:
+def _longest_held_up(history: UsageHistory, found: int, evidence: _Evidence) -> list[str]:
     """Return a clause on the longest queue elsewhere that is charged to the bottleneck."""
     queues, causes = evidence.queues, evidence.causes
     behind = [each for each in causes if _root(each, causes) == found and queues[each]]
@@ -322,7 +322,7 @@ def _longest_held_up(history: History, found: int, evidence: _Evidence) -> list[
     return [clause if is_direct else f"{clause}, which {names[found]} holds up"]
 
 
-def _cause_text(outer: Resource, link: Link, names: list[str]) -> str:
+def _cause_text(outer: UsedResource, link: Blocker, names: list[str]) -> str:
     name = code(outer.name)
     if not link.blocked:
         return f"the waits at {name} depend on {names[link.inner]}"
@@ -335,7 +335,11 @@ def _cause_text(outer: Resource, link: Link, names: list[str]) -> str:
 
 
 def _second_limit(
-    history: History, period: tuple[float, float], who: Requesters, found: int, links: list[Link]
+    history: UsageHistory,
+    period: tuple[float, float],
+    who: Requesters,
+    found: int,
+    links: list[Blocker],
 ) -> list[str]:
     """Return a clause on a resource that would limit the gain from enlarging the bottleneck.
 

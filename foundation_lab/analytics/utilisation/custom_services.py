@@ -12,10 +12,10 @@ from foundation_lab.analytics.utilisation.history import (
     PAUSED,
     Array,
     Capacities,
-    History,
-    Resource,
     Spans,
     Steps,
+    UsageHistory,
+    UsedResource,
 )
 from foundation_lab.telemetry.events import custom_service
 from foundation_lab.telemetry.resource_facts import (
@@ -53,7 +53,9 @@ def with_pauses(spans: Spans, is_of_job: Array, until: float) -> Spans:
     )
 
 
-def with_undeclared(history: History, recording: Events, names: Collection[str]) -> History:
+def with_undeclared(
+    history: UsageHistory, recording: Events, names: Collection[str]
+) -> UsageHistory:
     """Add each call to an undeclared service as a wait at a resource without slots.
 
     Any part of such a call may be waiting. The service can thus be blamed for the queues in front
@@ -83,9 +85,10 @@ def with_undeclared(history: History, recording: Events, names: Collection[str])
     spans, size = Spans.of(resource, WAITING, start, end, event=event), len(numbers)
     created = Capacities(np.arange(size), np.full(size, recording.horizon[0]), np.ones(size))
     resources = [
-        Resource(name, "other", name, role=UNDECLARED, has_hidden_limit=True) for name in numbers
+        UsedResource(name, "other", name, role=UNDECLARED, has_hidden_limit=True)
+        for name in numbers
     ]
-    return history.followed_by(History(resources, spans, Steps.of(spans, created)))
+    return history.followed_by(UsageHistory(resources, spans, Steps.of(spans, created)))
 
 
 def on_undeclared(names: Collection[str]) -> list[str]:

@@ -3,7 +3,7 @@
 A request first *waits* for a slot, and then *holds* it. `Spans` has a row for each wait and each
 hold. `Steps` has the resulting step functions: the slots in use and the length of the queue. Both
 store the rows of all resources in the same arrays, and refer to a resource by its index in
-`History.resources`.
+`UsageHistory.resources`.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ _ROUNDING: Final = 8 * np.finfo(np.float64).eps
 """The relative error of a start that is computed from an end and two lengths, with a margin."""
 
 
-class Resource(NamedTuple):
+class UsedResource(NamedTuple):
     """Something with a limited capacity, such as the workers of a server or a connection pool.
 
     Attributes:
@@ -237,10 +237,10 @@ class Integral:
         return np.asarray(self._before[step] + self._values[step] * passed)
 
 
-class History(NamedTuple):
+class UsageHistory(NamedTuple):
     """Resources, and their use over time."""
 
-    resources: list[Resource]
+    resources: list[UsedResource]
     spans: Spans
     steps: Steps
 
@@ -269,7 +269,7 @@ class History(NamedTuple):
         lengths = self.steps.lengths(first, last)
         return self.sums(self.steps.resource, np.where(lengths > 0, values, 0) * lengths)
 
-    def followed_by(self, other: History) -> History:
+    def followed_by(self, other: UsageHistory) -> UsageHistory:
         """Return a history with the resources of this one, and then those of the other."""
         offset = len(self.resources)
         spans = other.spans._replace(resource=other.spans.resource + offset)
@@ -278,7 +278,9 @@ class History(NamedTuple):
             for name in ("time", "level", "waiting", "capacity", "slots")
         }
         steps = Steps(np.append(self.steps.resource, other.steps.resource + offset), **columns)
-        return History(self.resources + other.resources, Spans.joined([self.spans, spans]), steps)
+        return UsageHistory(
+            self.resources + other.resources, Spans.joined([self.spans, spans]), steps
+        )
 
 
 def latest(is_marked: Array) -> Array:

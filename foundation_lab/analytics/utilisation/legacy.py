@@ -9,7 +9,7 @@ from collections.abc import Iterator
 
 import polars as pl
 
-from foundation_lab.analytics.utilisation.history import Resource
+from foundation_lab.analytics.utilisation.history import UsedResource
 from foundation_lab.analytics.utilisation.sources import SOURCES
 from foundation_lab.recording.events import Events
 from foundation_lab.telemetry import events as e
@@ -70,7 +70,7 @@ def with_replicas(
     return with_memberships(stated, members, recording.facts.until)
 
 
-def with_losses(resources: list[Resource], recording: Events) -> list[Resource]:
+def with_losses(resources: list[UsedResource], recording: Events) -> list[UsedResource]:
     """Mark the resources whose figures rest on missing spans, such as of abandoned requests."""
     if all(each.is_complete for each in resources):
         return resources

@@ -14,12 +14,12 @@ import polars as pl
 from foundation_lab.analytics.utilisation.history import (
     Array,
     Capacities,
-    History,
-    Resource,
     Spans,
     Steps,
+    UsageHistory,
+    UsedResource,
 )
-from foundation_lab.recording.entities.arrays import Timeline, marked
+from foundation_lab.recording.entities.arrays import OwnerIndex, marked
 from foundation_lab.recording.entities.tables import processes_of, requests_of, sleeps_of
 from foundation_lab.recording.events import Events
 from foundation_lab.telemetry.events import coordination
@@ -30,7 +30,7 @@ _AGENTS: Final = "busy agents"
 _PROCESSES: Final = "other processes"
 
 
-def with_other_waits(history: History, recording: Events) -> History:
+def with_other_waits(history: UsageHistory, recording: Events) -> UsageHistory:
     """Return a history that includes the waits that appear at no resource."""
     if coordination.Waited.event_name in recording.counts:
         began = pl.col("time") - pl.col("duration")
@@ -44,16 +44,18 @@ def with_other_waits(history: History, recording: Events) -> History:
     return history
 
 
-def _with_waits_for(name: str, history: History, start: Array, end: Array, **who: Array) -> History:
+def _with_waits_for(
+    name: str, history: UsageHistory, start: Array, end: Array, **who: Array
+) -> UsageHistory:
     if not len(start):
         return history
     spans = Spans.of(np.zeros(len(start), np.int64), WAITING, start, end, **who)
     created = Capacities(np.zeros(1, np.int64), start.min(keepdims=True), np.ones(1))
-    added = History([Resource(name, "other", name)], spans, Steps.of(spans, created))
+    added = UsageHistory([UsedResource(name, "other", name)], spans, Steps.of(spans, created))
     return history.followed_by(added)
 
 
-def _with_signals(history: History, recording: Events) -> History:
+def _with_signals(history: UsageHistory, recording: Events) -> UsageHistory:
     """Add the waits for plain events, and treat waits at single-use stores the same way."""
     processes, requests = processes_of(recording), requests_of(recording)
     sleeps, spans = sleeps_of(recording), history.spans
@@ -62,7 +64,7 @@ def _with_signals(history: History, recording: Events) -> History:
     while (is_step := processes.is_awaited[sleeper] & ~has_asked[sleeper]).any():
         sleeper = np.where(is_step, processes.starter[sleeper], sleeper)
     just_after = np.nextafter(sleeps.start, np.inf)
-    request = Timeline(requests.principal, requests.asked).before(sleeper, just_after)
+    request = OwnerIndex(requests.principal, requests.asked).before(sleeper, just_after)
     is_known = request > 0
 
     is_get = history.having("store")[spans.resource] & ~spans.is_put

@@ -15,10 +15,10 @@ from foundation_lab.analytics.utilisation.history import (
     RATE_LIMITER,
     Array,
     Capacities,
-    History,
-    Resource,
     Spans,
     Steps,
+    UsageHistory,
+    UsedResource,
     latest,
 )
 from foundation_lab.recording.events import Events
@@ -27,7 +27,7 @@ from foundation_lab.telemetry.events import rate_limiter
 from foundation_lab.telemetry.resource_facts import GRANTED, HOLDING, WAITING, WITHDRAWN
 
 
-def history_of_limiters(recording: Events, taken: Collection[str]) -> History | None:
+def history_of_limiters(recording: Events, taken: Collection[str]) -> UsageHistory | None:
     """Return the waits and rejections at rate limiters, or ``None`` if there are none.
 
     Limiters are renamed if their name is in `taken`. They have no capacity and no level.
@@ -43,22 +43,22 @@ def history_of_limiters(recording: Events, taken: Collection[str]) -> History | 
         event=requests["sequence"].to_numpy(),
     )
     resources = [
-        Resource(f"{name}.{RATE_LIMITER}" if name in taken else name, RATE_LIMITER, name)
+        UsedResource(f"{name}.{RATE_LIMITER}" if name in taken else name, RATE_LIMITER, name)
         for name in names
     ]
     unknown = np.full(len(names), np.nan)
     created = np.full(len(names), recording.horizon[0], np.float64)
     steps = Steps.of(spans, Capacities(np.arange(len(names)), created, unknown))
-    return History(resources, spans, replace(steps, level=np.full(len(steps.time), np.nan)))
+    return UsageHistory(resources, spans, replace(steps, level=np.full(len(steps.time), np.nan)))
 
 
-def with_limiters(history: History, limiters: History) -> History:
+def with_limiters(history: UsageHistory, limiters: UsageHistory) -> UsageHistory:
     """Append the rate limiters to a history."""
     joined = history.followed_by(limiters)
     return _with_one_slot(joined, joined.having(RATE_LIMITER))
 
 
-def with_loans(history: History, who: Array) -> History:
+def with_loans(history: UsageHistory, who: Array) -> UsageHistory:
     """Treat the containers and stocks that are mostly used for loans as resources.
 
     A loan is a get followed by a put from the same requester, as with memory, or a put followed by
@@ -89,7 +89,7 @@ def with_loans(history: History, who: Array) -> History:
         for resource, is_lent in zip(history.resources, is_borrowed, strict=True)
     ]
     spans = Spans.joined([history.spans, holds.take(is_borrowed[holds.resource])])
-    return _with_one_slot(History(resources, spans, history.steps), is_borrowed)
+    return _with_one_slot(UsageHistory(resources, spans, history.steps), is_borrowed)
 
 
 def _requests_for_permits(recording: Events) -> pl.DataFrame:
@@ -131,7 +131,7 @@ def _requests_for_permits(recording: Events) -> pl.DataFrame:
     return pl.concat([waits, at_once]).sort("sequence")
 
 
-def _with_one_slot(history: History, chosen: Array) -> History:
+def _with_one_slot(history: UsageHistory, chosen: Array) -> UsageHistory:
     steps = history.steps
     is_chosen = chosen[steps.resource]
     return history._replace(

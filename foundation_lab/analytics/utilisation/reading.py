@@ -19,7 +19,12 @@ from foundation_lab.analytics.utilisation.bottleneck import (
     unless_in_doubt,
 )
 from foundation_lab.analytics.utilisation.custom_services import on_undeclared, with_undeclared
-from foundation_lab.analytics.utilisation.history import WITHOUT_SLOTS, Array, History, Resource
+from foundation_lab.analytics.utilisation.history import (
+    WITHOUT_SLOTS,
+    Array,
+    UsageHistory,
+    UsedResource,
+)
 from foundation_lab.analytics.utilisation.other_waits import with_other_waits
 from foundation_lab.analytics.utilisation.service_slots import history_of_services
 from foundation_lab.analytics.utilisation.simpy_models.resources import (
@@ -68,7 +73,7 @@ _MOST_WINDOWS: Final = 5_000_000
 class Usage:
     """A period of a history, and the recording that it comes from, if any."""
 
-    history: History
+    history: UsageHistory
     first: float
     last: float
     recording: Events | None = None
@@ -150,7 +155,7 @@ class Usage:
         return msgspec.structs.replace(found, clauses=clauses)
 
     @cached_property
-    def limiting_rate(self) -> tuple[list[Resource], Figures] | None:
+    def limiting_rate(self) -> tuple[list[UsedResource], Figures] | None:
         """The rate limiter that is the bottleneck, if one is, and its figures."""
         limiters = self._limiters
         names = [] if limiters is None else [each.name for each in limiters.resources]
@@ -188,7 +193,7 @@ class Usage:
         return () if self.recording is None else self.recording.facts.stores
 
     @cached_property
-    def _items(self) -> History | None:
+    def _items(self) -> UsageHistory | None:
         return history_of_items(self.history, self._stores) if self._stores else None
 
     @cached_property
@@ -196,7 +201,7 @@ class Usage:
         return frozenset() if self.recording is None else undeclared_services(self.recording)
 
     @cached_property
-    def _limiters(self) -> History | None:
+    def _limiters(self) -> UsageHistory | None:
         if self.recording is None:
             return None
         taken = {each.name for each in self.history.resources}
@@ -242,11 +247,11 @@ def release_large_history(recording: Events) -> None:
         forget(whole, _history)
 
 
-def _history(recording: Events) -> History:
+def _history(recording: Events) -> UsageHistory:
     return remembered(recording, _history, lambda: _read_history(recording))
 
 
-def _read_history(recording: Events) -> History:
+def _read_history(recording: Events) -> UsageHistory:
     if ResourceChanged.event_name in recording.counts:
         changes = recording.frame(ResourceChanged, ["sequence", *COLUMNS])
         if has_first_states(changes):
@@ -260,8 +265,8 @@ def _read_history(recording: Events) -> History:
 
 def _bottleneck_of(
     recording: Events,
-    history: History,
-    limiters: History | None,
+    history: UsageHistory,
+    limiters: UsageHistory | None,
     undeclared: frozenset[str],
     period: tuple[float, float],
 ) -> Bottleneck:

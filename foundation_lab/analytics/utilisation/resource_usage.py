@@ -20,7 +20,7 @@ from foundation_lab.analytics.inputs.frames import require_recording
 from foundation_lab.analytics.inputs.runs import for_each_run
 from foundation_lab.analytics.results.captions import About, described
 from foundation_lab.analytics.utilisation.bottleneck import Bottleneck
-from foundation_lab.analytics.utilisation.history import Array, Resource, ratio
+from foundation_lab.analytics.utilisation.history import Array, UsedResource, ratio
 from foundation_lab.analytics.utilisation.reading import Usage
 from foundation_lab.analytics.utilisation.simpy_models.resources import (
     COLUMNS,
@@ -293,7 +293,7 @@ def _of_groups_in_pools(
     }
 
 
-def _table(resources: list[Resource], figures: Figures, found: Bottleneck) -> pl.DataFrame:
+def _table(resources: list[UsedResource], figures: Figures, found: Bottleneck) -> pl.DataFrame:
     is_unknown = found.resource is None and bool(found.clauses)
     marks = [None if is_unknown else each.name == found.resource for each in resources]
     return _names(resources).with_columns(
@@ -305,11 +305,11 @@ def _table(resources: list[Resource], figures: Figures, found: Bottleneck) -> pl
     )
 
 
-def _roles(resources: list[Resource]) -> pl.Series:
+def _roles(resources: list[UsedResource]) -> pl.Series:
     return pl.Series("role", [resource.role for resource in resources], pl.String)
 
 
-def _names(resources: list[Resource]) -> pl.DataFrame:
+def _names(resources: list[UsedResource]) -> pl.DataFrame:
     columns = {
         "resource": [each.name for each in resources],
         "kind": [each.kind for each in resources],
@@ -367,7 +367,7 @@ def _about(usage: Usage, groups: list[str], recording: Events) -> About:
     )
 
 
-def _on_stores(resources: list[Resource], recording: Events) -> tuple[str, ...]:
+def _on_stores(resources: list[UsedResource], recording: Events) -> tuple[str, ...]:
     """Return a note on the figures of stores that are easily misread."""
     if not any(each.kind == "store" and not each.lost for each in resources):
         return ()

@@ -13,14 +13,14 @@ from foundation_lab.analytics.utilisation.custom_services import with_pauses
 from foundation_lab.analytics.utilisation.history import (
     Array,
     Capacities,
-    History,
     Spans,
     Steps,
+    UsageHistory,
     latest,
     ratio,
 )
 from foundation_lab.analytics.utilisation.prefetching import until_handlers_start
-from foundation_lab.analytics.utilisation.sources import SOURCES, Source, named, numbers_of
+from foundation_lab.analytics.utilisation.sources import SOURCES, UsageEvent, named, numbers_of
 from foundation_lab.recording.events import Events
 from foundation_lab.recording.excerpt import whole_run
 from foundation_lab.recording.storage.row_numbers import codes_of
@@ -33,7 +33,7 @@ from foundation_lab.telemetry.resource_facts import (
 )
 
 
-def history_of_services(recording: Events, taken: Collection[str] = ()) -> History:
+def history_of_services(recording: Events, taken: Collection[str] = ()) -> UsageHistory:
     """Return the history of all services with slots, under other names than those `taken`."""
     stated = measured(recording.facts.resources) or legacy.resources_in_events(recording)
     stated = legacy.with_replicas(stated, recording)
@@ -48,7 +48,7 @@ def history_of_services(recording: Events, taken: Collection[str] = ()) -> Histo
     if any(each.is_shared for each in resources):
         steps = _with_sharing(steps, stated, *recording.horizon)
     steps = replace(steps, slots=_slots(steps, stated))
-    return History(resources, until_handlers_start(spans, stated, recording), steps)
+    return UsageHistory(resources, until_handlers_start(spans, stated, recording), steps)
 
 
 def most_open_requests(recording: Events) -> int | None:
@@ -111,7 +111,7 @@ def _removals(stated: Sequence[ResourceFacts]) -> Array:
 
 
 def _spans_of_events(
-    recording: Events, source: Source, stated: Sequence[ResourceFacts]
+    recording: Events, source: UsageEvent, stated: Sequence[ResourceFacts]
 ) -> Iterator[Spans]:
     """Yield the waits and holds in one kind of event, counting back from the time of each event."""
     numbers = numbers_of(source, stated)

@@ -7,7 +7,7 @@ from typing import Final, NamedTuple
 
 import polars as pl
 
-from foundation_lab.analytics.utilisation.history import Resource
+from foundation_lab.analytics.utilisation.history import UsedResource
 from foundation_lab.errors import BackendError
 from foundation_lab.recording.calls.roles import resource_kinds
 from foundation_lab.telemetry import events as e
@@ -21,7 +21,7 @@ from foundation_lab.telemetry.resource_facts import (
 )
 
 
-class Source(NamedTuple):
+class UsageEvent(NamedTuple):
     """An event at the end of a wait, of a hold, or of a hold that followed a wait.
 
     Attributes:
@@ -67,33 +67,33 @@ _NO_WORKER: Final = (
 )
 
 SOURCES: Final = (
-    Source(e.backend.Served, "backend", GRANTED, "wait", "service_time", _NO_SLOT),
-    Source(e.backend.Rejected, "backend", WITHDRAWN),
-    Source(e.server.Finished, "server", GRANTED, "wait", "busy", _NO_WORKER),
-    Source(e.server.Computed, "cores serial", GRANTED, hold="duration"),
-    Source(e.connection.ConnectionAcquired, "pool", GRANTED, "duration"),
-    Source(e.connection.Timeout, "pool", WITHDRAWN, "duration"),
-    Source(e.connection.Refused, "pool", WITHDRAWN, "duration"),
-    Source(e.connection.ConnectionReleased, "pool", hold="duration"),
-    Source(e.bulkhead.Permitted, "bulkhead", GRANTED, "wait"),
-    Source(e.bulkhead.Rejected, "bulkhead", WITHDRAWN, "wait"),
-    Source(e.bulkhead.Finished, "bulkhead", hold="duration"),
-    Source(e.adaptive_limit.Permitted, "adaptive_limiter", GRANTED, "wait"),
-    Source(e.adaptive_limit.Rejected, "adaptive_limiter", WITHDRAWN, "wait"),
-    Source(e.adaptive_limit.Finished, "adaptive_limiter", hold="duration"),
-    Source(e.load_shed.Admitted, "load_shedder", GRANTED, "wait"),
-    Source(e.load_shed.Rejected, "load_shedder backend", WITHDRAWN),
-    Source(e.load_shed.Expired, "load_shedder backend", WITHDRAWN, "wait"),
-    Source(e.load_shed.Abandoned, "load_shedder", WITHDRAWN, "wait"),
-    Source(e.load_shed.Finished, "load_shedder", hold="duration"),
-    Source(e.queue.Delivered, "consumers", GRANTED, "wait"),
-    Source(e.queue.Refused, "consumers", WITHDRAWN),
-    Source(e.queue.Acknowledged, "consumers", hold="duration"),
-    Source(e.queue.Rejected, "consumers", hold="duration"),
-    Source(e.queue.Late, "consumers", hold="duration"),
-    Source(e.resource.Acquired, "tokens", GRANTED, "duration"),
-    Source(e.resource.Refused, "tokens", WITHDRAWN, "duration"),
-    Source(e.resource.Released, "tokens", hold="duration"),
+    UsageEvent(e.backend.Served, "backend", GRANTED, "wait", "service_time", _NO_SLOT),
+    UsageEvent(e.backend.Rejected, "backend", WITHDRAWN),
+    UsageEvent(e.server.Finished, "server", GRANTED, "wait", "busy", _NO_WORKER),
+    UsageEvent(e.server.Computed, "cores serial", GRANTED, hold="duration"),
+    UsageEvent(e.connection.ConnectionAcquired, "pool", GRANTED, "duration"),
+    UsageEvent(e.connection.Timeout, "pool", WITHDRAWN, "duration"),
+    UsageEvent(e.connection.Refused, "pool", WITHDRAWN, "duration"),
+    UsageEvent(e.connection.ConnectionReleased, "pool", hold="duration"),
+    UsageEvent(e.bulkhead.Permitted, "bulkhead", GRANTED, "wait"),
+    UsageEvent(e.bulkhead.Rejected, "bulkhead", WITHDRAWN, "wait"),
+    UsageEvent(e.bulkhead.Finished, "bulkhead", hold="duration"),
+    UsageEvent(e.adaptive_limit.Permitted, "adaptive_limiter", GRANTED, "wait"),
+    UsageEvent(e.adaptive_limit.Rejected, "adaptive_limiter", WITHDRAWN, "wait"),
+    UsageEvent(e.adaptive_limit.Finished, "adaptive_limiter", hold="duration"),
+    UsageEvent(e.load_shed.Admitted, "load_shedder", GRANTED, "wait"),
+    UsageEvent(e.load_shed.Rejected, "load_shedder backend", WITHDRAWN),
+    UsageEvent(e.load_shed.Expired, "load_shedder backend", WITHDRAWN, "wait"),
+    UsageEvent(e.load_shed.Abandoned, "load_shedder", WITHDRAWN, "wait"),
+    UsageEvent(e.load_shed.Finished, "load_shedder", hold="duration"),
+    UsageEvent(e.queue.Delivered, "consumers", GRANTED, "wait"),
+    UsageEvent(e.queue.Refused, "consumers", WITHDRAWN),
+    UsageEvent(e.queue.Acknowledged, "consumers", hold="duration"),
+    UsageEvent(e.queue.Rejected, "consumers", hold="duration"),
+    UsageEvent(e.queue.Late, "consumers", hold="duration"),
+    UsageEvent(e.resource.Acquired, "tokens", GRANTED, "duration"),
+    UsageEvent(e.resource.Refused, "tokens", WITHDRAWN, "duration"),
+    UsageEvent(e.resource.Released, "tokens", hold="duration"),
 )
 
 
@@ -102,7 +102,7 @@ def kinds_with_calls(*roles: Role) -> set[str]:
     return resource_kinds(*roles).keys() & {source.kinds for source in SOURCES}
 
 
-def numbers_of(source: Source, stated: Sequence[ResourceFacts]) -> dict[str, int]:
+def numbers_of(source: UsageEvent, stated: Sequence[ResourceFacts]) -> dict[str, int]:
     """Map the name of each resource that can emit an event to its index in `stated`."""
     kinds = source.kinds.split()
     return {
@@ -112,7 +112,7 @@ def numbers_of(source: Source, stated: Sequence[ResourceFacts]) -> dict[str, int
     }
 
 
-def named(stated: Sequence[ResourceFacts], taken: Collection[str] = ()) -> list[Resource]:
+def named(stated: Sequence[ResourceFacts], taken: Collection[str] = ()) -> list[UsedResource]:
     """Return the resources with unique names.
 
     If several have the same name, that of a server keeps it. The others get their kind as a
@@ -122,7 +122,7 @@ def named(stated: Sequence[ResourceFacts], taken: Collection[str] = ()) -> list[
     for each in sorted(stated, key=lambda each: each.kind not in of_servers):
         owners.setdefault(each.name, each.kind)
     return [
-        Resource(
+        UsedResource(
             name=each.name if owners[each.name] == each.kind else f"{each.name}.{each.kind}",
             kind=each.kind,
             service=each.name,

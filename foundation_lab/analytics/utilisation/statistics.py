@@ -13,9 +13,9 @@ from foundation_lab.analytics.utilisation.history import (
     OF_SIMPY,
     WITHOUT_SLOTS,
     Array,
-    History,
     Integral,
-    Resource,
+    UsageHistory,
+    UsedResource,
     latest,
     ratio,
     rounding_error,
@@ -58,7 +58,7 @@ OF_ITEMS: Final = {
 """The figures of a store's items, and their names in a history in which these wait."""
 
 
-def figures_of(history: History, first: float, last: float) -> Figures:
+def figures_of(history: UsageHistory, first: float, last: float) -> Figures:
     """Return the figures of `resource_usage`, and `busy_seconds`, `mean_slots` and `all_busy`."""
     figures = _level_figures(history, first, last) | _request_figures(history, first, last)
     # Individual waits for shared cores are unknown; only their mean is known.
@@ -72,7 +72,7 @@ def figures_of(history: History, first: float, last: float) -> Figures:
     return _mask_unknown(figures, history, np.arange(len(history.resources)))
 
 
-def in_windows(history: History, edges: Array, chosen: Array) -> Figures:
+def in_windows(history: UsageHistory, edges: Array, chosen: Array) -> Figures:
     """Return the main figures of some resources in each window, one resource after the other.
 
     A wait counts in the window in which it ended, as the duration of a request does.
@@ -129,7 +129,9 @@ def with_further(
     }
 
 
-def as_rows(resources: Sequence[Resource], figures: Mapping[str, Array]) -> list[dict[str, Any]]:
+def as_rows(
+    resources: Sequence[UsedResource], figures: Mapping[str, Array]
+) -> list[dict[str, Any]]:
     """Return the name, kind, service and figures of each resource; ``None`` unless finite."""
     rows: list[dict[str, Any]] = [
         {
@@ -172,7 +174,7 @@ def rows_of_replica_sets(rows: Sequence[dict[str, Any]]) -> list[dict[str, Any]]
     return totals
 
 
-def _level_figures(history: History, first: float, last: float) -> Figures:
+def _level_figures(history: UsageHistory, first: float, last: float) -> Figures:
     """Return the figures that follow from the slots in use and the queue lengths over time."""
     steps, lengths = history.steps, history.steps.lengths(first, last)
 
@@ -205,7 +207,7 @@ def _level_figures(history: History, first: float, last: float) -> Figures:
     }
 
 
-def _request_figures(history: History, first: float, last: float) -> Figures:
+def _request_figures(history: UsageHistory, first: float, last: float) -> Figures:
     """Return the figures that follow from the waits and holds of individual requests."""
     spans, error = history.spans, rounding_error(first, last)
     is_counted = (spans.asked >= first - error) & (spans.asked <= last + error)
@@ -254,7 +256,7 @@ def _quantiles(values: Array, sizes: Array, q: float) -> Array:
 
 
 def _time_waited_after_grant(
-    history: History, figures: Figures, first: float, last: float
+    history: UsageHistory, figures: Figures, first: float, last: float
 ) -> Array:
     """Return the time for which requests had a grant, but used no slot."""
     spans = history.spans
@@ -262,7 +264,7 @@ def _time_waited_after_grant(
     return np.asarray((held - figures["busy_seconds"]).round(9).clip(0))
 
 
-def _mask_unknown(figures: Figures, history: History, resource: Array) -> Figures:
+def _mask_unknown(figures: Figures, history: UsageHistory, resource: Array) -> Figures:
     """Return the figures with NaN in place of those that rest on missed changes."""
     if not any(each.lost for each in history.resources):
         return figures

@@ -17,7 +17,7 @@ from typing import Final
 
 import numpy as np
 
-from foundation_lab.analytics.utilisation.history import Array, History, ratio
+from foundation_lab.analytics.utilisation.history import Array, UsageHistory, ratio
 from foundation_lab.telemetry.resource_facts import HOLDING
 from foundation_lab.telemetry.store_facts import QUEUE
 
@@ -29,7 +29,7 @@ heuristic.
 """
 
 
-def without_surplus(history: History, who: Array, is_of_job: Array) -> History:
+def without_surplus(history: UsageHistory, who: Array, is_of_job: Array) -> UsageHistory:
     """Return a history in which the resources without work have no slots.
 
     Args:
@@ -51,7 +51,7 @@ def without_surplus(history: History, who: Array, is_of_job: Array) -> History:
     return history._replace(resources=resources)
 
 
-def _excess(history: History) -> Array:
+def _excess(history: UsageHistory) -> Array:
     """Return each store's or container's permanent gain, as a fraction of what was taken.
 
     The result is infinite if it keeps puts waiting, and NaN if nothing was taken.
@@ -78,13 +78,13 @@ def _excess(history: History) -> Array:
     return np.where(np.bincount(store, is_blocking)[store] > 0, np.inf, gain[originals][store])
 
 
-def _settled(history: History) -> tuple[float, float]:
+def _settled(history: UsageHistory) -> tuple[float, float]:
     """Return the last quarter of the run, a rule of thumb for skipping the warm-up."""
     times = history.steps.time[np.isfinite(history.steps.time)]
     return times.max() - np.ptp(times) / 4, times.max()
 
 
-def _only_supply(history: History, who: Array, is_of_job: Array, is_surplus: Array) -> Array:
+def _only_supply(history: UsageHistory, who: Array, is_of_job: Array, is_surplus: Array) -> Array:
     """Return whether each resource is held mostly by processes that produce only a surplus.
 
     A job that leaves goods behind, such as waste, is still a job. One that ends up as a part is

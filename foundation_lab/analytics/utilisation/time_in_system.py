@@ -12,7 +12,7 @@ from typing import NamedTuple
 import numpy as np
 
 from foundation_lab.analytics.utilisation.actors import Actors, Requesters
-from foundation_lab.analytics.utilisation.history import WITHOUT_SLOTS, Array, History
+from foundation_lab.analytics.utilisation.history import WITHOUT_SLOTS, Array, UsageHistory
 from foundation_lab.recording.events import Events
 from foundation_lab.recording.work.declared.entities import leading_work
 from foundation_lab.recording.work.kinds import (
@@ -36,7 +36,9 @@ class TimeInSystem(NamedTuple):
     at_supplies: Array | float = 0.0
 
 
-def time_in_system(history: History, period: tuple[float, float], actors: Actors) -> TimeInSystem:
+def time_in_system(
+    history: UsageHistory, period: tuple[float, float], actors: Actors
+) -> TimeInSystem:
     """Return the time that all work spent in the system.
 
     A process that waits for a stock or a container but is not a job counts as an idle worker.
@@ -71,7 +73,7 @@ def _longest(kinds: Iterable[Work], period: tuple[float, float]) -> float:
 
 
 def _of_model(
-    history: History, period: tuple[float, float], actors: Actors, requesters: Requesters
+    history: UsageHistory, period: tuple[float, float], actors: Actors, requesters: Requesters
 ) -> float:
     """Return the time of the jobs of a SimPy model, and of its other waits and holds."""
     spans, who, jobs = history.spans, requesters.of_spans, actors.jobs

@@ -16,7 +16,7 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.analytics.utilisation.history import Array, ratio
-from foundation_lab.analytics.utilisation.sources import SOURCES, Source, named, numbers_of
+from foundation_lab.analytics.utilisation.sources import SOURCES, UsageEvent, named, numbers_of
 from foundation_lab.analytics.utilisation.statistics import as_rows
 from foundation_lab.recording.aggregates.aggregates import Aggregates
 from foundation_lab.recording.events import Events
@@ -91,7 +91,9 @@ def _by_phase(run: Events | Aggregates) -> tuple[Array, Array]:
     return counts, seconds
 
 
-def _sums(run: Events | Aggregates, source: Source) -> Iterator[tuple[str, int, dict[str, float]]]:
+def _sums(
+    run: Events | Aggregates, source: UsageEvent
+) -> Iterator[tuple[str, int, dict[str, float]]]:
     """Yield emitters, each with a number of its events and the sums of their fields."""
     if isinstance(run, Aggregates):
         for each in run.groups(source.event.event_name):

@@ -10,8 +10,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import Any
 
-from foundation_lab.analytics.objectives.judge import Judgement, Reading, objection
-from foundation_lab.analytics.run_metrics.metrics import Metric, names_of_journeys
+from foundation_lab.analytics.objectives.judge import Judgement, RunFigure, objection
+from foundation_lab.analytics.run_metrics.metrics import RunMetric, names_of_journeys
 from foundation_lab.analytics.run_metrics.outcome import Outcome
 from foundation_lab.analytics.verdicts.limits import NO_REQUESTS, Limit
 from foundation_lab.analytics.verdicts.lost_work import MAYBE_RETRIED, declared_limits
@@ -27,7 +27,7 @@ class ClientLimit(Limit):
 
     __slots__ = ()
 
-    def judge(self, metric: Metric, outcome: Outcome) -> Judgement:
+    def judge(self, metric: RunMetric, outcome: Outcome) -> Judgement:
         """Return whether a run meets the limit. An idle client misses only a minimum volume."""
         whose, key = names.split(self.metric)
         has_clients = outcome.clients or outcome.journeys[1:]
@@ -40,7 +40,7 @@ class ClientLimit(Limit):
         # When all users of a closed loop hang, few journeys fail. Only its requests show the stall.
         for client in outcome.clients if outcome.journeys else ():
             if judgement.met and whose == names.join(outcome.journeys[0].name, client.name):
-                stall = objection(Reading(None, client))
+                stall = objection(RunFigure(None, client))
                 return Judgement(met=False, undecided=stall) if stall else judgement
         return judgement
 

@@ -16,13 +16,13 @@ from functools import cached_property, partial
 from typing import TYPE_CHECKING, NamedTuple, TypeAlias
 
 from foundation_lab.analytics.objectives.verdicts import period_of
-from foundation_lab.analytics.run_metrics.metrics import Metric, metric_named
+from foundation_lab.analytics.run_metrics.metrics import RunMetric, metric_named
 from foundation_lab.analytics.verdicts.each_client import ClientLimit
 from foundation_lab.analytics.verdicts.limits import Limit, for_each_value, why_no_limit_is_met
 from foundation_lab.analytics.verdicts.lost_work import Gap, is_miss, limits_in, uncovered_losses
 from foundation_lab.errors import UnknownName
 from foundation_lab.recording.objectives import parts
-from foundation_lab.units.clock import Clock
+from foundation_lab.units.clock import WallClock
 from foundation_lab.units.values import OpenFigure
 
 if TYPE_CHECKING:
@@ -32,7 +32,7 @@ if TYPE_CHECKING:
     from foundation_lab.analytics.objectives.verdicts import Verdict
     from foundation_lab.analytics.run_metrics.outcome import Outcome
 
-Limited: TypeAlias = tuple[Limit, Metric]
+Limited: TypeAlias = tuple[Limit, RunMetric]
 """A limit, with the metric that its name means."""
 
 
@@ -40,7 +40,7 @@ class Ruling(NamedTuple):
     """Whether one run meets one limit."""
 
     limit: Limit
-    metric: Metric
+    metric: RunMetric
     judgement: Judgement
 
     def text(self, run: Outcome) -> str:
@@ -75,7 +75,7 @@ class JudgedRun(NamedTuple):
         return self.meets_limits and all(ruling.judgement.met for ruling in self.losses)
 
 
-class Condition(NamedTuple):
+class Criterion(NamedTuple):
     """A limit or an objective, for a verb that tests it on the estimate from several runs.
 
     Attributes:
@@ -87,7 +87,7 @@ class Condition(NamedTuple):
     """
 
     limit: Limit
-    metric: Metric
+    metric: RunMetric
     runs_met: int
     objection: str | None
     lacks_values: bool
@@ -150,7 +150,7 @@ class JudgedSetting:
         return self.losses if any(run.losses for run in self.runs) else []
 
     @cached_property
-    def conditions(self) -> list[Condition]:
+    def conditions(self) -> list[Criterion]:
         """The caller's limits, followed by those objectives that do not repeat one of them."""
         complete = [run for run in self.runs if not run.outcome.error]
         found = {}
@@ -161,7 +161,7 @@ class JudgedSetting:
             met = sum(run.limits[place].judgement.met for run in complete)
             outcomes = [run.outcome for run in held]
             objection = _first(why_no_limit_is_met(metric, run, limit) for run in outcomes)
-            found[limit] = Condition(limit, metric, met, objection, bool(metric.missing(outcomes)))
+            found[limit] = Criterion(limit, metric, met, objection, bool(metric.missing(outcomes)))
         for condition in _objectives_of([run.outcome for run in complete]):
             found.setdefault(condition.limit, condition)
         return list(found.values())
@@ -173,7 +173,7 @@ def _rulings(limited: Sequence[Limited], run: Outcome) -> list[Ruling]:
     return [Ruling(limit, metric, limit.judge(metric, run)) for limit, metric in limited]
 
 
-def _objectives_of(runs: Sequence[Outcome]) -> Iterator[Condition]:
+def _objectives_of(runs: Sequence[Outcome]) -> Iterator[Criterion]:
     """Yield a condition for each side of each objective that any of some runs declares."""
     by_text = [{each.objective: each for each in run.verdicts} for run in runs]
     for text, objective in {text: own[text] for own in by_text for text in own}.items():
@@ -187,20 +187,20 @@ def _objectives_of(runs: Sequence[Outcome]) -> Iterator[Condition]:
                 objections += [why_no_limit_is_met(metric, run, limit) for run in held]
             met = len(runs) - len(held) + sum(verdict.met for verdict in verdicts)
             named = limit._replace(metric=metric.name)
-            yield Condition(named, metric, met, _first(objections), bool(metric.missing(held)))
+            yield Criterion(named, metric, met, _first(objections), bool(metric.missing(held)))
 
 
-def _metric_of(objective: Verdict, runs: Sequence[Outcome]) -> Metric:
+def _metric_of(objective: Verdict, runs: Sequence[Outcome]) -> RunMetric:
     """Return the metric of an objective. One with a period exists only in the runs' verdicts."""
-    period = period_of(objective, Clock())
+    period = period_of(objective, WallClock())
     try:
         metric = metric_named(objective.name, runs)
     except UnknownName:  # the verdicts say why
-        metric = Metric(objective.name, "mean", objective.name)
+        metric = RunMetric(objective.name, "mean", objective.name)
     else:
         if not (period or metric.is_measured):
             return metric
-    return Metric(
+    return RunMetric(
         objective.name + period,
         "share" if objective.unit == "share" else "mean",
         objective.name + period,

@@ -9,13 +9,13 @@ from typing import Final, NamedTuple
 from foundation_lab.analytics.objectives.indicators.readings import UNKNOWN_UNIT
 from foundation_lab.analytics.objectives.judge import (
     Judgement,
-    Reading,
+    RunFigure,
     is_within,
     judge,
     objection,
 )
 from foundation_lab.analytics.run_metrics.metrics import (
-    Metric,
+    RunMetric,
     each_value_of,
     is_custom,
     metric_named,
@@ -60,7 +60,7 @@ class Limit(NamedTuple):
             return False
         return value is not None and is_within(value, *self._bounds)
 
-    def judge(self, metric: Metric, outcome: Outcome) -> Judgement:
+    def judge(self, metric: RunMetric, outcome: Outcome) -> Judgement:
         """Return whether a run meets the limit."""
         return judge(metric.reading(outcome), *self._bounds)
 
@@ -72,7 +72,7 @@ class Limit(NamedTuple):
     def _bounds(self) -> tuple[float | None, float | None]:
         return (None, self.value) if self.is_upper else (self.value, None)
 
-    def text(self, metric: Metric) -> str:
+    def text(self, metric: RunMetric) -> str:
         """Return the limit in words."""
         side = "at most" if self.is_upper else "at least"
         return f"{self.metric} {side} {metric.text(self.value)}"
@@ -88,11 +88,11 @@ class ValueLimit(Limit):
         part = vocabulary.split(self.metric)[0]
         if (stream := outcome.stream(part)) and stream[0].started:
             return True
-        read = (name for name, each in outcome.readings.items() if isinstance(each, Reading))
+        read = (name for name, each in outcome.readings.items() if isinstance(each, RunFigure))
         general = (vocabulary.split(name)[0] for name in read if "*" in name)
         return not any(parts.covers(whose, part) for whose in general)
 
-    def judge(self, metric: Metric, outcome: Outcome) -> Judgement:
+    def judge(self, metric: RunMetric, outcome: Outcome) -> Judgement:
         """Return whether a run meets the limit, which it does if it lacks the value."""
         return super().judge(metric, outcome) if self.applies_to(outcome) else NO_REQUESTS
 
@@ -174,7 +174,9 @@ def require_values(at_most: Limits | None, at_least: Limits | None, outcome: Out
                 raise ValueError(f"{side}={{{name!r}: {given!r}}}: {UNKNOWN_UNIT}.")
 
 
-def why_no_limit_is_met(metric: Metric, outcome: Outcome, limit: Limit | None = None) -> str | None:
+def why_no_limit_is_met(
+    metric: RunMetric, outcome: Outcome, limit: Limit | None = None
+) -> str | None:
     """Return why a run does not support a metric, although its value may be within a limit."""
     at_least, at_most = (None, None) if limit is None else limit._bounds
     return objection(metric.reading(outcome), at_least, at_most)

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from foundation_lab.analytics.objectives.display import headline_of
 from foundation_lab.analytics.objectives.error_budget import (
-    Budget,
+    BudgetUse,
     Split,
     budget_of,
     used_text,
@@ -36,7 +36,7 @@ from foundation_lab.recording.objectives import names
 from foundation_lab.recording.objectives.directions import on_reversed_limits
 from foundation_lab.recording.objectives.stored import objectives_in
 from foundation_lab.telemetry.events.queue import Published
-from foundation_lab.units.clock import Clock
+from foundation_lab.units.clock import WallClock
 from foundation_lab.units.formatting import joined
 from foundation_lab.units.values import SHARE, TEXT, TIME, Formatter
 
@@ -74,7 +74,7 @@ def verdict_table(
     declared = objectives_in(run.facts)
     if not declared:
         return None
-    judged, clock = verdict_on(run), Clock()
+    judged, clock = verdict_on(run), WallClock()
     cautions: list[str] = [*judged.losses, *on_publishers(run)]
     if not isinstance(run, Aggregates):
         clock = run.clock
@@ -118,7 +118,7 @@ def shown_verdicts(verdicts: Sequence[Verdict]) -> tuple[list[Verdict], list[str
 
 def _card_of(
     verdicts: Sequence[Verdict],
-    clock: Clock,
+    clock: WallClock,
     splits: Mapping[Verdict, Split],
     cautions: Sequence[str],
 ) -> Card:
@@ -138,7 +138,7 @@ def _card_of(
 
 
 def table_of_verdicts(
-    verdicts: Sequence[Verdict], clock: Clock, splits: Mapping[Verdict, Split] = {}
+    verdicts: Sequence[Verdict], clock: WallClock, splits: Mapping[Verdict, Split] = {}
 ) -> Table:
     """Return a row for each objective. A workbook also has the limits as numbers."""
     units = [UNITS[each.unit] for each in verdicts]
@@ -182,7 +182,7 @@ def checks_of(run: Events) -> list[Check]:
     return [check_of(verdict, run.clock) for verdict in verdicts_of(run)]
 
 
-def check_of(verdict: Verdict, clock: Clock | None = None) -> Check:
+def check_of(verdict: Verdict, clock: WallClock | None = None) -> Check:
     """Return a verdict with the words, the unit and the error budget of its objective."""
     budget = budget_of(verdict)
     used = budget.used(budget.bad) if budget else None
@@ -207,13 +207,13 @@ def budget_table(run: Events, splits: Mapping[Verdict, Split] = {}) -> Table:
     return Table.of(_OF_BUDGETS, rows, write=formatter_of(run), name="error budget", notes=notes)
 
 
-def _used(budget: Budget) -> Worded:
+def _used(budget: BudgetUse) -> Worded:
     """Return how much of an error budget a run used."""
     words = used_text(budget.bad, budget) if budget.allowed > 0 else "no budget"
     return Worded(budget.used(budget.bad), words)
 
 
-def _charges(verdict: Verdict, split: Split | None, clock: Clock) -> str:
+def _charges(verdict: Verdict, split: Split | None, clock: WallClock) -> str:
     """Return the main parts of an error budget in words. `budget_table` has their numbers."""
     if split is None or (budget := budget_of(verdict)) is None:
         return ""

@@ -6,7 +6,7 @@ import math
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from foundation_lab.charts.drawing.labels import short_labels
-from foundation_lab.charts.shapes.sequence import Row
+from foundation_lab.charts.shapes.sequence import DiagramRow
 from foundation_lab.recording.faults.names import sides_text
 from foundation_lab.recording.faults.periods import fault_spans
 from foundation_lab.recording.replay import records
@@ -81,10 +81,10 @@ class Strike(NamedTuple):
         """Return its target and what happened."""
         return f"{self.place(labels)}: {self.text}"
 
-    def row(self, labels: Mapping[str, str]) -> Row:
+    def row(self, labels: Mapping[str, str]) -> DiagramRow:
         """Return its row of a diagram."""
         data = {"fault": self.kind, "groups": self.groups, "end": self.end}
-        return Row("fault", self.start, self.label(labels), data)
+        return DiagramRow("fault", self.start, self.label(labels), data)
 
     @property
     def _size(self) -> str:
@@ -99,7 +99,9 @@ class Strike(NamedTuple):
         return ""
 
 
-def fault_rows(run: Events, agents: Collection[str], start: float, end: float) -> Iterator[Row]:
+def fault_rows(
+    run: Events, agents: Collection[str], start: float, end: float
+) -> Iterator[DiagramRow]:
     """Yield the faults that concerned some agents in a period, except for their crashes."""
     if fault.Injected.event_name not in run.counts:
         return

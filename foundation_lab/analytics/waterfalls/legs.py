@@ -61,7 +61,7 @@ class Leg(NamedTuple):
         return self.state not in _NO_FAILURES
 
 
-class Trace(NamedTuple):
+class LegTree(NamedTuple):
     """A request or a journey.
 
     Attributes:

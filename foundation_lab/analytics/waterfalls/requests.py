@@ -10,7 +10,7 @@ import polars as pl
 
 from foundation_lab.analytics.calls.call_trees import add_inner_calls, by_parent, path_steps
 from foundation_lab.analytics.calls.groups import sessions_within
-from foundation_lab.analytics.waterfalls.legs import NOT_RECORDED, Leg, Trace, wait_for
+from foundation_lab.analytics.waterfalls.legs import NOT_RECORDED, Leg, LegTree, wait_for
 from foundation_lab.recording.calls.backoffs import backoffs_within
 from foundation_lab.recording.calls.roles import (
     call_parts,
@@ -62,7 +62,7 @@ class Example(NamedTuple):
     path: list[Row]
     causes: list[Row]
 
-    def trace(self, doubt: str = NOT_RECORDED) -> Trace:
+    def trace(self, doubt: str = NOT_RECORDED) -> LegTree:
         """Return its calls as legs, with the waits that they state. Other time has a `doubt`."""
         legs = []
         for call in self.calls:
@@ -74,7 +74,7 @@ class Example(NamedTuple):
             if call["queued_until"] > start:
                 legs.append(wait_for(name, call["sequence"], start, call["queued_until"]))
         whole = _leg(self.request, doubt)
-        return Trace(whole, legs, self.request["correlation_id"], is_journey=False)
+        return LegTree(whole, legs, self.request["correlation_id"], is_journey=False)
 
     @property
     def spent(self) -> str:

@@ -25,7 +25,7 @@ from foundation_lab.measures.items import ROUNDING
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
 
-    from foundation_lab.analytics.waterfalls.legs import Leg, Trace
+    from foundation_lab.analytics.waterfalls.legs import Leg, LegTree
 
 Period: TypeAlias = tuple[float, float]
 
@@ -34,7 +34,7 @@ _OFF_PATH_DISCOUNT: Final = 20
 
 
 @dataclass(eq=False, slots=True)
-class Row:
+class FoldedLeg:
     """A leg, with what was folded into it.
 
     Attributes:
@@ -50,7 +50,7 @@ class Row:
     leg: Leg
     start: float
     end: float
-    children: list[Row] = field(default_factory=list, repr=False)
+    children: list[FoldedLeg] = field(default_factory=list, repr=False)
     parts: list[tuple[Phase, float, float]] = field(default_factory=list)
     via: list[Leg] = field(default_factory=list)
     messages: list[Leg] = field(default_factory=list)
@@ -74,10 +74,10 @@ class Row:
         return total
 
 
-def rows_of(trace: Trace, horizon: float) -> list[Row]:
+def rows_of(trace: LegTree, horizon: float) -> list[FoldedLeg]:
     """Return the rows of a trace in a run that ended at `horizon`, each below its parent."""
     whole = trace.whole
-    top = Row(whole, whole.start, min(whole.end, horizon), _forest(trace.legs, horizon))
+    top = FoldedLeg(whole, whole.start, min(whole.end, horizon), _forest(trace.legs, horizon))
     every = _below(top)
     for row in every:
         _divide(row)
@@ -103,17 +103,19 @@ def rows_of(trace: Trace, horizon: float) -> list[Row]:
     return rows
 
 
-def is_of_session(rows: Sequence[Row]) -> bool:
+def is_of_session(rows: Sequence[FoldedLeg]) -> bool:
     """Return whether the rows of a trace are one session and its messages."""
     return rows[0].leg.role == "session" and all(row.depth for row in rows[1:])
 
 
-def _forest(legs: Sequence[Leg], horizon: float) -> list[Row]:
+def _forest(legs: Sequence[Leg], horizon: float) -> list[FoldedLeg]:
     """Return the legs without a known parent, with the others as their descendants."""
-    rows = [Row(leg, leg.start, horizon if leg.end == float("inf") else leg.end) for leg in legs]
+    rows = [
+        FoldedLeg(leg, leg.start, horizon if leg.end == float("inf") else leg.end) for leg in legs
+    ]
     by_key = {row.leg.key: row for row in rows if row.leg.key is not None}
     parents = {row: by_key.get(row.leg.parent) for row in rows}
-    settled: set[Row] = set()
+    settled: set[FoldedLeg] = set()
     for row in rows:  # the links between imported spans may form a cycle
         chain, link = set(), row
         while link not in settled and (parent := parents[link]) is not None:
@@ -122,14 +124,14 @@ def _forest(legs: Sequence[Leg], horizon: float) -> list[Row]:
                 parents[link] = None
             link = parent
         settled |= chain
-    roots: list[Row] = []
+    roots: list[FoldedLeg] = []
     for row in sorted(rows, key=lambda row: round(row.start, 9)):
         parent = parents[row]
         (roots if parent is None else parent.children).append(row)
     return roots
 
 
-def _below(top: Row) -> list[Row]:
+def _below(top: FoldedLeg) -> list[FoldedLeg]:
     """Return all rows below one in the order of reading."""
     rows, pending = [], top.children[::-1]
     while pending:
@@ -142,7 +144,7 @@ def _below(top: Row) -> list[Row]:
 # -- Waiting and working ---------------------------------------------------------------------------
 
 
-def _divide(row: Row) -> None:
+def _divide(row: FoldedLeg) -> None:
     """Find the parts of a row. Those of its children that are only its own waits disappear."""
     leg, waits, inner, kept = row.leg, [], [], []
     for child in _with_waits_before_calls(row.children) if row.children[1:] else row.children:
@@ -169,7 +171,7 @@ def _divide(row: Row) -> None:
     row.parts += [(phase, *each) for each in _gaps(whole, [*waits, *inner])]
 
 
-def _with_waits_before_calls(siblings: Sequence[Row]) -> list[Row]:
+def _with_waits_before_calls(siblings: Sequence[FoldedLeg]) -> list[FoldedLeg]:
     """Join each wait for a stage with the call to that stage which began when the wait ended."""
     calls = {
         (row.leg.name, round(row.start, 9)): row
@@ -187,7 +189,7 @@ def _with_waits_before_calls(siblings: Sequence[Row]) -> list[Row]:
     return kept
 
 
-def _is_plain_wait(row: Row) -> bool:
+def _is_plain_wait(row: FoldedLeg) -> bool:
     return row.leg.state == WAITING and not row.leg.detail
 
 
@@ -212,7 +214,7 @@ def _gaps(whole: Period, covered: Iterable[Period]) -> list[Period]:
 # -- Folding ---------------------------------------------------------------------------------------
 
 
-def _unwrapped(row: Row, *, is_outermost: bool) -> list[Row]:
+def _unwrapped(row: FoldedLeg, *, is_outermost: bool) -> list[FoldedLeg]:
     """Return a row, or in its place those that it passed its work on to without adding anything."""
     leg, inner = row.leg, row.children
     if leg.role != "wrapper" or is_outermost or row.parts or not inner:
@@ -225,7 +227,7 @@ def _unwrapped(row: Row, *, is_outermost: bool) -> list[Row]:
     return inner
 
 
-def _fold_messages(session: Row) -> None:
+def _fold_messages(session: FoldedLeg) -> None:
     """Count the messages below a session and take over their time. Their handlers' calls stay."""
     pending, session.children, parts = session.children[::-1], [], session.parts
     while pending:
@@ -248,7 +250,7 @@ def _fold_messages(session: Row) -> None:
 # -- What matters most -----------------------------------------------------------------------------
 
 
-def _follow_critical_path(top: Row, rows: Sequence[Row], *, is_journey: bool) -> None:
+def _follow_critical_path(top: FoldedLeg, rows: Sequence[FoldedLeg], *, is_journey: bool) -> None:
     """Mark what held the trace up. In a journey, a row counts until all that it started ends."""
     if is_of_session(rows):  # only its protocol knows which messages it needed
         rows[0].critical = [(rows[0].start, rows[0].end)]
@@ -256,8 +258,8 @@ def _follow_critical_path(top: Row, rows: Sequence[Row], *, is_journey: bool) ->
             row.is_awaited = True
         return
     every = [top, *rows]
-    ends: dict[Row, float] = {}
-    nodes: dict[Row, dict[str, Any]] = {}
+    ends: dict[FoldedLeg, float] = {}
+    nodes: dict[FoldedLeg, dict[str, Any]] = {}
     inside: dict[int | None, list[dict[str, Any]]] = {}
     for number, row in reversed([*enumerate(every)]):
         end = ends[row] = max([row.end, *map(ends.__getitem__, row.children if is_journey else ())])
@@ -273,20 +275,20 @@ def _follow_critical_path(top: Row, rows: Sequence[Row], *, is_journey: bool) ->
         row.is_awaited = bool(row.critical) or any(child.is_awaited for child in row.children)
 
 
-def _rank(rows: Sequence[Row]) -> None:
+def _rank(rows: Sequence[FoldedLeg]) -> None:
     """Rank the row that ends last, then failures, then the longest awaited, after their parents."""
     parents = {child: row for row in rows for child in row.children}
     last = max(rows, key=lambda row: (row.end, row.start))
 
-    def order(row: Row) -> tuple[bool, bool, float]:
+    def order(row: FoldedLeg) -> tuple[bool, bool, float]:
         waited = sum(end - start for start, end in row.critical)
         weight = waited + (row.end - row.start) / _OFF_PATH_DISCOUNT
         return row is not last, not row.leg.has_failed, -round(weight, 9)
 
-    ranking: dict[Row, None] = {}
+    ranking: dict[FoldedLeg, None] = {}
     for row in sorted(rows, key=order):
         chain = []
-        link: Row | None = row
+        link: FoldedLeg | None = row
         while link is not None and link not in ranking:
             chain.append(link)
             link = parents.get(link)

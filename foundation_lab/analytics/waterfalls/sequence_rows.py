@@ -19,7 +19,7 @@ from foundation_lab.analytics.waterfalls.wording import words_for_run
 from foundation_lab.charts.drawing.canvas import empty_chart
 from foundation_lab.charts.drawing.chart import Chart
 from foundation_lab.charts.drawing.texts import LONGEST_NAME, shortened
-from foundation_lab.charts.shapes.sequence import Row, Sequence, places_of, rounded
+from foundation_lab.charts.shapes.sequence import DiagramRow, Sequence, places_of, rounded
 from foundation_lab.prose import plain
 from foundation_lab.recording.events import Events
 from foundation_lab.recording.inputs.ids import full_id
@@ -98,7 +98,7 @@ def diagram_of(source: Events | pl.DataFrame, *, fold: bool, **filters: Any) -> 
 
 def rows_of(
     source: Events | pl.DataFrame, *, fold: bool, most: int | None = MOST_ROWS, **filters: Any
-) -> tuple[list[Row], int]:
+) -> tuple[list[DiagramRow], int]:
     """Return the first rows, and the number of messages that pass the filters."""
     if isinstance(source, pl.DataFrame):
         require_columns(source, "messages", _NEEDED)
@@ -112,7 +112,7 @@ def rows_of(
     else:
         frame = messages(source, **filters)
     first = frame.head(MOST_FOLDED).sort("sent", maintain_order=True).iter_rows(named=True)
-    rows = [Row("message", row["sent"], _words(row), row, 1) for row in map(_masked, first)]
+    rows = [DiagramRow("message", row["sent"], _words(row), row, 1) for row in map(_masked, first)]
     if rows and not isinstance(source, pl.DataFrame):
         start, end = filters["start"], filters["end"]
         agents, began = list(places_of(rows)), rows[0].time
@@ -130,13 +130,13 @@ def rows_of(
     return list(islice(_folded(rows) if fold else rows, most)), len(frame)
 
 
-def with_ending(rows: list[Row], session: dict[str, Any]) -> list[Row]:
+def with_ending(rows: list[DiagramRow], session: dict[str, Any]) -> list[DiagramRow]:
     """Return the rows of a session with a note on its result or error, if it has one."""
     if session["error"] == NO_RESULT or session["outcome"] is None:
         return rows
     result = "ended" if session["result"] is None else f"result: {session['result']}"
     text = without_secrets(result if session["error"] is None else session["error"])
-    ending = Row("note", session["time"], rounded(text), {"sequence": session["sequence"]})
+    ending = DiagramRow("note", session["time"], rounded(text), {"sequence": session["sequence"]})
     later = (
         place
         for place, row in enumerate(rows)
@@ -208,13 +208,13 @@ def _last_event(recording: Events, request: str, own: pl.DataFrame) -> float:
 
 def _outages(
     recording: Events, agents: list[str], start: float | None, end: float | None
-) -> list[Row]:
+) -> list[DiagramRow]:
     """Return the crashes, stops and restarts in a period, and outages that last into it."""
     changes = recording.frame(StoredName("foundation.mabeam.agent.state_change")).filter(
         pl.col("agent_id").is_in(agents)
     )
-    rows: list[Row] = []
-    down: dict[str, Row] = {}
+    rows: list[DiagramRow] = []
+    down: dict[str, DiagramRow] = {}
     for event in changes.filter(pl.col("to").is_in(_DOWN) | pl.col("from").is_in(_DOWN)).to_dicts():
         name, time = event["agent_id"], event["time"]
         if end is not None and reached(end, time):
@@ -223,15 +223,15 @@ def _outages(
             text = (
                 "crashed" if event["reason"] == "crashed" else f"{event['to']}: {event['reason']}"
             )
-            down.setdefault(name, Row("down", time, text, event))
+            down.setdefault(name, DiagramRow("down", time, text, event))
         elif name in down and event["to"] != "unregistered":
             began = down.pop(name)
             if start is None or not passed(time, start):
-                rows += [began, Row("up", time, "restarted", event)]
+                rows += [began, DiagramRow("up", time, "restarted", event)]
     return [*rows, *down.values()]
 
 
-def _actions(recording: Events, start: float, end: float) -> Iterator[Row]:
+def _actions(recording: Events, start: float, end: float) -> Iterator[DiagramRow]:
     """Yield the first actions in a period. The last row counts any others."""
     if Taken.event_name not in recording.counts:
         return
@@ -240,19 +240,19 @@ def _actions(recording: Events, start: float, end: float) -> Iterator[Row]:
         text = shortened(event["label"], LONGEST_NAME)
         if number == _MOST_ACTIONS < len(taken):
             text += f", and {count_text(len(taken) - number, 'later action')}"
-        yield Row("action", event["time"], text, {"sequence": event["sequence"]})
+        yield DiagramRow("action", event["time"], text, {"sequence": event["sequence"]})
 
 
-def _violations(recording: Events, start: float, end: float) -> Iterator[Row]:
+def _violations(recording: Events, start: float, end: float) -> Iterator[DiagramRow]:
     """Yield the rules that an event broke in a period."""
     for each in recording.facts.defects:
         if each.events and each.time is not None and start <= each.time <= end:
-            yield Row(
+            yield DiagramRow(
                 "verdict", each.time, f"violation: {each.rule}", {"sequence": each.events[-1]}
             )
 
 
-def _folded(rows: list[Row]) -> Iterator[Row]:
+def _folded(rows: list[DiagramRow]) -> Iterator[DiagramRow]:
     """Yield the rows; of three or more equal exchanges in a row, only the first and a fold."""
     numbers: dict[object, int] = {}
     keys = [numbers.setdefault(_key(row), len(numbers)) for row in rows]
@@ -263,11 +263,11 @@ def _folded(rows: list[Row]) -> Iterator[Row]:
         if hidden := rows[at + length : at + length * times]:
             text = f"{count_text(length, 'message')} above: {times - 1:,} more times"
             text += f", until {moment_text(hidden[-1].time)}"
-            yield Row("fold", hidden[0].time, text, messages=len(hidden))
+            yield DiagramRow("fold", hidden[0].time, text, messages=len(hidden))
         at += length * times
 
 
-def _key(row: Row) -> object:
+def _key(row: DiagramRow) -> object:
     """Return what equal messages have in common; their texts may differ in numbers."""
     if row.kind != "message":
         return object()

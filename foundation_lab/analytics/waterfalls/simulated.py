@@ -18,7 +18,7 @@ from foundation_lab.analytics.waterfalls.legs import (
     REQUEST,
     WAITING,
     Leg,
-    Trace,
+    LegTree,
     leg_of,
     wait_for,
 )
@@ -66,7 +66,7 @@ class Journeys:
         self._legs = _Legs(run, set(self._origins.values())).by_origin if self._origins else {}
         self._rows: dict[int, dict[str, Any]] | None = None
 
-    def journey(self, request: str) -> Trace | None:
+    def journey(self, request: str) -> LegTree | None:
         """Return the session or message with an id, or else all the work that it belongs to."""
         legs = self._legs.get(self._origins.get(request, NO_EVENT), [])
         if request in self._pieces and (trace := _piece(self._pieces[request], legs, request)):
@@ -79,7 +79,7 @@ class Journeys:
         row = self._rows.get(self._origins.get(request, NO_EVENT))
         return None if row is None else _journey(row, self._legs[row["origin"]], request)
 
-    def request(self, call: dict[str, Any]) -> Trace | None:
+    def request(self, call: dict[str, Any]) -> LegTree | None:
         """Return a row of `Recording.calls` with what it started, if it began its journey."""
         request = call["correlation_id"]
         legs = self._legs.get(self._origins.get(request, NO_EVENT), [])
@@ -88,10 +88,10 @@ class Journeys:
         whole = next((leg for leg in legs if leg.parent is None and leg[2:5] == same), None)
         if whole and whole.start == whole.end and any(leg.end > whole.end for leg in legs):
             return self.journey(request)  # it only handed its work over, so it has no axis
-        return whole and Trace(whole, legs, request, is_journey=False)
+        return whole and LegTree(whole, legs, request, is_journey=False)
 
 
-def journey_of(recording: Events, request: str | int | None) -> Trace | None:
+def journey_of(recording: Events, request: str | int | None) -> LegTree | None:
     """Return a journey by correlation id or row number, or else the slowest one, if any."""
     run = whole_run(recording)
     if isinstance(request, str):
@@ -114,11 +114,11 @@ def journey_of(recording: Events, request: str | int | None) -> Trace | None:
     return _journey(row, legs, row["correlation_id"])
 
 
-def _journey(row: dict[str, Any], legs: list[Leg], request: str | None) -> Trace:
+def _journey(row: dict[str, Any], legs: list[Leg], request: str | None) -> LegTree:
     roots = (leg for leg in legs if leg.parent is None)
     role = min(roots, key=lambda leg: leg.start, default=Leg(None, None, "", 0, 0, "ok")).role
     noun = {"call": REQUEST, "session": "session"}.get(role, "message")
-    return Trace(leg_of("whole", None, row["client"], row), legs, request, noun)
+    return LegTree(leg_of("whole", None, row["client"], row), legs, request, noun)
 
 
 def _pieces_with(run: Events, ids: Collection[str]) -> dict[str, dict[str, Any]]:
@@ -137,7 +137,7 @@ def _pieces_with(run: Events, ids: Collection[str]) -> dict[str, dict[str, Any]]
     return found
 
 
-def _piece(row: dict[str, Any], legs: list[Leg], request: str) -> Trace | None:
+def _piece(row: dict[str, Any], legs: list[Leg], request: str) -> LegTree | None:
     """Return a session or message that has ended, with its part of the legs of its journey."""
     if row["sequence"] is None:
         return None
@@ -153,8 +153,8 @@ def _piece(row: dict[str, Any], legs: list[Leg], request: str) -> Trace | None:
     for leg in own:  # the list grows
         own += [] if leg.key is None else children.pop(leg.key, [])
     if row["kind"] == SESSIONS:
-        return Trace(whole, own, request, "session")
-    return Trace(whole, own, request, "message", is_journey=False)
+        return LegTree(whole, own, request, "session")
+    return LegTree(whole, own, request, "message", is_journey=False)
 
 
 def _origins_of_ids(
@@ -185,7 +185,7 @@ def _in_row(recording: Events, number: int | None) -> pl.DataFrame:
 # -- SimPy models ----------------------------------------------------------------------------------
 
 
-def _of_span(run: Events, request: str) -> Trace | None:
+def _of_span(run: Events, request: str) -> LegTree | None:
     """Return the steps of the outermost span with an id. Only spans have ids in a SimPy model."""
     spans = traced.spans_as_work(run)
     spans = spans.filter(traced.has_id(spans, request)).head(1)
@@ -201,7 +201,7 @@ def _of_span(run: Events, request: str) -> Trace | None:
     return trace._replace(id=request, noun="span")
 
 
-def _of_steps(whole: Leg, steps: pl.DataFrame) -> Trace:
+def _of_steps(whole: Leg, steps: pl.DataFrame) -> LegTree:
     legs = []
     for step in steps.to_dicts():
         stage, start, end = step["stage"], step["start"], step["time"]
@@ -213,7 +213,7 @@ def _of_steps(whole: Leg, steps: pl.DataFrame) -> Trace:
     if legs and whole.state == IN_FLIGHT:
         state = WAITING if legs[-1].state == WAITING else IN_FLIGHT
         legs[-1] = legs[-1]._replace(end=whole.end, state=state)
-    return Trace(whole, [whole, *legs])
+    return LegTree(whole, [whole, *legs])
 
 
 # -- Services and agents ---------------------------------------------------------------------------

@@ -16,7 +16,7 @@ from foundation_lab.analytics.waterfalls.legs import (
     IN_FLIGHT,
     NOT_RECORDED,
     Leg,
-    Trace,
+    LegTree,
     leg_of,
     wait_for,
 )
@@ -33,7 +33,7 @@ if TYPE_CHECKING:
     from foundation_lab.recording.events import Events
 
 
-def journey_of_spans(run: Events, request: str | int | None) -> Trace | None:
+def journey_of_spans(run: Events, request: str | int | None) -> LegTree | None:
     """Return the spans of `telemetry.span` that belong with an id, by default the slowest ones."""
     spans = spans_as_work(run)
     if request is None and spans.is_empty():
@@ -62,7 +62,7 @@ def spans_as_work(run: Events) -> pl.DataFrame:
     return span_table(run).with_columns(outcome=outcome)
 
 
-def journey_of_calls(run: Events, request: str | int | None) -> Trace | None:
+def journey_of_calls(run: Events, request: str | int | None) -> LegTree | None:
     """Return an imported trace, with the traces of the consumers that link to it."""
     if run.calls.is_empty():
         return None
@@ -74,7 +74,7 @@ def journey_of_calls(run: Events, request: str | int | None) -> Trace | None:
     return _of_calls(shown_calls(run, own), senders, request)
 
 
-def journeys_of_calls(run: Events, requests: Collection[str]) -> dict[str, Trace]:
+def journeys_of_calls(run: Events, requests: Collection[str]) -> dict[str, LegTree]:
     """Return `journey_of_calls` for each id that has calls."""
     if not requests or run.calls.is_empty():
         return {}
@@ -102,7 +102,7 @@ def _with_consumers(
     return own, senders
 
 
-def _of_calls(calls: pl.DataFrame, senders: dict[int, int], request: object) -> Trace:
+def _of_calls(calls: pl.DataFrame, senders: dict[int, int], request: object) -> LegTree:
     legs = [
         leg_of(key, senders.get(key, call["parent"]), call["service"], call)
         for key, call in zip(calls["sequence"], calls.to_dicts(), strict=True)
@@ -146,7 +146,7 @@ def _with_id(spans: pl.DataFrame, request: object) -> pl.DataFrame:
     return own
 
 
-def _with_gaps(spans: list[Leg]) -> Trace:
+def _with_gaps(spans: list[Leg]) -> LegTree:
     spans = [span._replace(doubt=NOT_RECORDED) for span in spans]
     spans = sorted(spans, key=lambda span: (span.start, -span.end))
     ends = {span.key: span.end for span in spans}
@@ -166,4 +166,4 @@ def _with_gaps(spans: list[Leg]) -> Trace:
     last = max(spans, key=lambda span: span.end)
     failed = next((span for span in final if span.has_failed), spans[0]._replace(state="ok"))
     decisive = last if last.state == IN_FLIGHT else failed
-    return Trace(decisive._replace(name=spans[0].name, start=spans[0].start, end=last.end), legs)
+    return LegTree(decisive._replace(name=spans[0].name, start=spans[0].start, end=last.end), legs)

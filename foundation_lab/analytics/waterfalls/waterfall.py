@@ -9,7 +9,7 @@ import polars as pl
 from foundation_lab.analytics.calls.call_trees import request_calls
 from foundation_lab.analytics.calls.recordings import Calls, as_recording
 from foundation_lab.analytics.waterfalls import simulated, traced
-from foundation_lab.analytics.waterfalls.legs import IN_FLIGHT, NOT_RECORDED, Trace
+from foundation_lab.analytics.waterfalls.legs import IN_FLIGHT, NOT_RECORDED, LegTree
 from foundation_lab.analytics.waterfalls.requests import Example, examples
 from foundation_lab.analytics.waterfalls.wording import Narrator
 from foundation_lab.charts.drawing.canvas import empty_chart
@@ -91,7 +91,7 @@ def traces_of(
     journeys: Collection[str] = (),
     *,
     is_large: bool = False,
-) -> tuple[list[Trace], dict[str, Trace]]:
+) -> tuple[list[LegTree], dict[str, LegTree]]:
     """Return the traces of many requests, and of the journeys with some ids, where they are quick.
 
     Only a whole simulation tells all waits. That is not read if it `is_large`.
@@ -117,7 +117,7 @@ def _can_follow(recording: Events) -> bool:
     return recording.facts.is_simulated and not obstacle_to_derived_work(recording, PROCESSES)
 
 
-def _request(recording: Events, request: str | None) -> Trace | None:
+def _request(recording: Events, request: str | None) -> LegTree | None:
     is_ended = request is None or request in recording.requests["correlation_id"]
     if request is not None and not is_ended and _can_follow(recording):
         trace = simulated.Journeys(recording, [request]).journey(request)
@@ -137,7 +137,7 @@ def _request(recording: Events, request: str | None) -> Trace | None:
     return traces[0]._replace(whole=whole, legs=legs, noun="trace")
 
 
-def _journey(recording: Events, request: str | int | None) -> Trace | None:
+def _journey(recording: Events, request: str | int | None) -> LegTree | None:
     if recording.facts.files:
         return traced.journey_of_calls(recording, request)
     if recording.facts.is_of_application:
@@ -148,7 +148,7 @@ def _journey(recording: Events, request: str | int | None) -> Trace | None:
     return _with_causes(recording, {trace.id: trace})[trace.id]
 
 
-def _with_causes(recording: Events, journeys: dict[str, Trace]) -> dict[str, Trace]:
+def _with_causes(recording: Events, journeys: dict[str, LegTree]) -> dict[str, LegTree]:
     """Add the root error to the journeys that failed because their request did."""
     failed = [request for request, trace in journeys.items() if trace.whole.has_failed]
     if not failed:
@@ -159,5 +159,5 @@ def _with_causes(recording: Events, journeys: dict[str, Trace]) -> dict[str, Tra
     }
 
 
-def _with_cause(trace: Trace, request: dict[str, Any]) -> Trace:
+def _with_cause(trace: LegTree, request: dict[str, Any]) -> LegTree:
     return trace._replace(cause=(request.get("root_error"), request.get("root_service")))

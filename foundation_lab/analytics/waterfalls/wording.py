@@ -18,7 +18,7 @@ from foundation_lab.charts.drawing.texts import (
     some_names,
     without_middle,
 )
-from foundation_lab.charts.shapes.waterfall import MODEL_TIME, Phase, Span, Waterfall
+from foundation_lab.charts.shapes.waterfall import MODEL_TIME, Phase, Waterfall, WaterfallRow
 from foundation_lab.measures.items import ROUNDING
 from foundation_lab.prose import code, of_stream, plain, statement_of
 from foundation_lab.recording.excerpt import whole_run
@@ -37,9 +37,9 @@ from foundation_lab.units.formatting import (
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
-    from foundation_lab.analytics.waterfalls.legs import Leg, Trace
-    from foundation_lab.analytics.waterfalls.rows import Period, Row
-    from foundation_lab.charts.names import Names
+    from foundation_lab.analytics.waterfalls.legs import Leg, LegTree
+    from foundation_lab.analytics.waterfalls.rows import FoldedLeg, Period
+    from foundation_lab.charts.names import NameStyles
     from foundation_lab.recording.events import Events
 
 _COLUMNS: Final = {Phase.WAITING: "Waiting", Phase.WORKING: "Working", Phase.EITHER: "Own time"}
@@ -72,7 +72,7 @@ class Narrator:
         self._unit = " time units" if self._in_model_time else ""
         self._faults_text = cache(lambda *faults: plain(name_faults(faults)))
 
-    def waterfall(self, trace: Trace, most: int, *, is_slowest: bool = False) -> Waterfall:
+    def waterfall(self, trace: LegTree, most: int, *, is_slowest: bool = False) -> Waterfall:
         """Return a trace with at most so many rows."""
         rows, whole = rows_of(trace, self._horizon), trace.whole
         begin, end = whole.start, self._horizon if math.isinf(whole.end) else whole.end
@@ -94,7 +94,7 @@ class Narrator:
             notes=[*self._notes(trace, rows, end)],
         )
 
-    def _context(self, trace: Trace, begin: float, end: float) -> str:
+    def _context(self, trace: LegTree, begin: float, end: float) -> str:
         parts = [self._run_name]
         if trace.id is not None:
             found = _RANDOM_ID.fullmatch(trace.id)
@@ -116,7 +116,7 @@ class Narrator:
             return number_text(time)
         return f"{self._clock.text(time)} {self._clock.zone}".rstrip()
 
-    def _verdict(self, trace: Trace, rows: Sequence[Row], *, is_slowest: bool) -> str:
+    def _verdict(self, trace: LegTree, rows: Sequence[FoldedLeg], *, is_slowest: bool) -> str:
         whole, first = trace.whole, rows[0].leg
         subject = of_stream(shortened(whole.name), trace.noun)
         if whole.state == IN_FLIGHT:
@@ -139,7 +139,7 @@ class Narrator:
         is_longer = trace.is_journey and own != took
         return f"{subject} took {took}{' end to end' * is_longer}{self._waiting(rows, whole)}."
 
-    def _waiting(self, rows: Sequence[Row], whole: Leg) -> str:
+    def _waiting(self, rows: Sequence[FoldedLeg], whole: Leg) -> str:
         """Return the waits on the critical path, so that parallel ones do not add up."""
         waits: dict[str, float] = defaultdict(float)
         for row in (row for row in rows if row.critical):
@@ -159,7 +159,9 @@ class Narrator:
             is_bound |= any(part[0] is not Phase.WORKING for row in rows[1:] for part in row.parts)
         return f", {'at least ' * is_bound}{self._text(total)} of it waiting"
 
-    def _span(self, row: Row, axis: Period, unit: float, columns: Sequence[Phase]) -> Span:
+    def _span(
+        self, row: FoldedLeg, axis: Period, unit: float, columns: Sequence[Phase]
+    ) -> WaterfallRow:
         leg, (begin, end) = row.leg, axis
         total = self._text(row.end - row.start if leg.is_timed else None)
         figures = ["≥ " * math.isinf(leg.end) + total]
@@ -168,7 +170,7 @@ class Narrator:
         # Work that lost a race is no harm.
         has_lost_race = leg.error == TOO_LATE or (leg.state == "cancelled" and row.depth > 0)
         is_harm = leg.has_failed and not has_lost_race
-        return Span(
+        return WaterfallRow(
             name=" → ".join(map(self._label, filter(None, (leg.sender, leg.name)))),
             detail=" · ".join(filter(None, _details(row, is_harm=is_harm))),
             failure=_short(leg.error or leg.state) if is_harm else "",
@@ -182,7 +184,7 @@ class Narrator:
             rank=row.rank,
         )
 
-    def _notes(self, trace: Trace, rows: Sequence[Row], end: float) -> Iterator[str]:
+    def _notes(self, trace: LegTree, rows: Sequence[FoldedLeg], end: float) -> Iterator[str]:
         doubtful = [row.leg for row in rows if row.seconds(Phase.EITHER)]
         doubts = dict.fromkeys(statement_of(leg.doubt) for leg in doubtful if leg.doubt)
         yield from [*doubts][:_MOST_DOUBTS]
@@ -200,19 +202,19 @@ def words_for_run(recording: Events) -> str:
     return code(name_of(facts)) + f" · seed {facts.seed}" * facts.is_simulated
 
 
-def _label(names: Names, name: str) -> str:
+def _label(names: NameStyles, name: str) -> str:
     """Return a whole name if it fits, since the labels of two families may be the same."""
     if len(name) > LONGEST_LONE_NAME and (label := names.label(name)).startswith("…"):
         return shortened(label)
     return shortened(name)
 
 
-def _touches(trace: Trace, target: str, start: float, end: float) -> bool:
+def _touches(trace: LegTree, target: str, start: float, end: float) -> bool:
     """Return whether some of a trace was at the target of a fault while that lasted."""
     return any(leg.name == target and start <= leg.end and leg.start < end for leg in trace.legs)
 
 
-def _details(row: Row, *, is_harm: bool) -> Iterator[str]:
+def _details(row: FoldedLeg, *, is_harm: bool) -> Iterator[str]:
     leg = row.leg
     if leg.detail or leg.state == WAITING:
         yield _short(leg.detail or WAITING)
@@ -229,7 +231,7 @@ def _details(row: Row, *, is_harm: bool) -> Iterator[str]:
         yield leg.state
 
 
-def _cause(trace: Trace, rows: Sequence[Row]) -> str:
+def _cause(trace: LegTree, rows: Sequence[FoldedLeg]) -> str:
     """Return the error that led to a failure, and where it arose."""
     error, service = trace.cause
     if error is None:

@@ -14,8 +14,8 @@ from foundation_lab.charts.drawing.chart import (
     Axis,
     Caption,
     Chart,
+    ChartPanel,
     Margins,
-    Panel,
 )
 from foundation_lab.charts.drawing.incidents import alerts_of, lanes_of, placed
 from foundation_lab.charts.drawing.labels import row_labels
@@ -93,7 +93,7 @@ class Canvas:
         horizontal = x if isinstance(x, Axis) else x.axis
         extents = _extents(len(headings), gap=min(_WIDEST_GAP, gap / self._height))
         self._panels = [
-            Panel(horizontal, y, heading, upward=extent)
+            ChartPanel(horizontal, y, heading, upward=extent)
             for heading, extent in zip(row_labels(headings, _LONGEST_HEADING), extents, strict=True)
         ]
 
@@ -167,7 +167,7 @@ def empty_chart(title: str, message: str) -> Chart:
     middle = Position(Share(0.5), Share(0.5))
     return Chart(
         title=title,
-        panels=[Panel(hidden, hidden)],
+        panels=[ChartPanel(hidden, hidden)],
         guides=[Label(shortened(message, 200), middle, SOFT, size=14, panel=None)],
         height=180,
         margins=Margins(left=20, right=20, top=70, bottom=20),
@@ -178,7 +178,7 @@ def stacked(upper: Chart, lower: Chart, gap: int = 110) -> Chart:
     """Return a chart with all that another one shows `gap` pixels below its own panels."""
     high, low = (one.height - one.margins.top - one.margins.bottom for one in (upper, lower))
 
-    def moved(chart: Chart, pixels: int, above: int) -> list[Panel]:
+    def moved(chart: Chart, pixels: int, above: int) -> list[ChartPanel]:
         edges = (pixels * np.array([one.upward for one in chart.panels]) + above) / (
             high + gap + low
         )
@@ -207,7 +207,7 @@ def _extents(count: int, gap: float) -> list[tuple[float, float]]:
     return [(bottom, min(1.0, bottom + height)) for bottom in bottoms]
 
 
-def _linked(panels: Sequence[Panel]) -> list[Panel]:
+def _linked(panels: Sequence[ChartPanel]) -> list[ChartPanel]:
     """Make panels with the same horizontal axis follow the lowest one, which alone is labelled."""
     lowest = {id(panel.x): number for number, panel in enumerate(panels)}
     linked = []

@@ -15,7 +15,7 @@ from foundation_lab.charts.palette import SOFT
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence
 
-    from foundation_lab.charts.drawing.chart import Caption, Chart, Panel
+    from foundation_lab.charts.drawing.chart import Caption, Chart, ChartPanel
 
 # Sizes in pixels
 COLUMN: Final = 248
@@ -90,7 +90,7 @@ def with_captions_drawn(chart: Chart, scales: Sequence[Scale]) -> Chart:
     return replace(chart, panels=panels, guides=guides, margins=chart.margins._replace(right=right))
 
 
-def _as_in_picture(panel: Panel) -> Panel:
+def _as_in_picture(panel: ChartPanel) -> ChartPanel:
     y = panel.y
     if not panel.is_text:
         ends = Scale(y).number_at
@@ -98,7 +98,7 @@ def _as_in_picture(panel: Panel) -> Panel:
     return replace(panel, y=y, heading="")
 
 
-def _heading(panel: Panel, margin: int) -> list[Label]:
+def _heading(panel: ChartPanel, margin: int) -> list[Label]:
     """Return a timeline's heading, placed in the whole chart: plotly omits panels without marks."""
     if panel.form == "plain":
         return []
@@ -111,7 +111,7 @@ def _heading(panel: Panel, margin: int) -> list[Label]:
     return [replace(label, panel=None)]
 
 
-def _captions(panel: Panel, y: Scale, height: float) -> Iterator[Label]:
+def _captions(panel: ChartPanel, y: Scale, height: float) -> Iterator[Label]:
     for caption, _, top in spots_of(panel.captions, y, height):
         at = Position(Share(1), Share(1), _KEY, -round(top))
         if caption.colour:

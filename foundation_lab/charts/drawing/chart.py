@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from foundation_lab.charts.drawing.marks import Guide, Mark, Value
-    from foundation_lab.units.clock import Clock
+    from foundation_lab.units.clock import WallClock
 
 ScaleName: TypeAlias = Literal["linear", "log", "date", "category"]
 Arrangement: TypeAlias = Literal["stack", "group", "overlay"]
@@ -41,7 +41,7 @@ _MOST_RUNS: Final = 3
 class RunTime(NamedTuple):
     """The seconds of a run at the two ends of an axis, and the clock that writes them."""
 
-    clock: Clock
+    clock: WallClock
     start: float
     end: float
 
@@ -133,7 +133,7 @@ class Caption(NamedTuple):
 
 
 @dataclass(frozen=True)
-class Panel:
+class ChartPanel:
     """A pair of axes. On a page, panels with the same `upward` form a row, which can wrap.
 
     Attributes:
@@ -205,7 +205,7 @@ class Lane(NamedTuple):
         return f" in {first_few(map(code, self.runs), _MOST_RUNS)}" if self.runs else ""
 
 
-class Alert(NamedTuple):
+class AlertSpan(NamedTuple):
     """An alert; `start` and `end` are positions on the time axis. It has no end while it fires."""
 
     rule: str
@@ -253,11 +253,11 @@ class Chart:
     finding: str = ""
     notes: Sequence[str] = ()
     cautions: Sequence[str] = ()
-    panels: Sequence[Panel]
+    panels: Sequence[ChartPanel]
     marks: Sequence[Mark] = ()
     guides: Sequence[Guide] = ()
     lanes: Sequence[Lane] = ()
-    alerts: Sequence[Alert] = ()
+    alerts: Sequence[AlertSpan] = ()
     bars: Arrangement = "stack"
     has_joint_tooltip: bool = False
     height: int

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final
 
 import polars as pl
 
-from foundation_lab.charts.drawing.chart import Alert, Lane
+from foundation_lab.charts.drawing.chart import AlertSpan, Lane
 from foundation_lab.charts.drawing.labels import labels_of, short_labels
 from foundation_lab.charts.drawing.texts import (
     ACTION_SIGN,
@@ -17,7 +17,7 @@ from foundation_lab.charts.drawing.texts import (
     shortened,
 )
 from foundation_lab.charts.drawing.timeline import Timeline
-from foundation_lab.charts.names import Names
+from foundation_lab.charts.names import NameStyles
 from foundation_lab.charts.palette import ACTION_COLOUR, GREY, RED, UNUSUAL_COLOUR
 from foundation_lab.prose import CODE, code, plain
 from foundation_lab.recording.counts_over_time import alert_spans, down_spans
@@ -182,7 +182,7 @@ def lanes_of_runs(runs: Sequence[tuple[object, Sequence[Lane]]]) -> list[Lane]:
 def placed(lanes: Sequence[Lane], time: Timeline) -> list[Lane]:
     """Return lanes as a chart has them: on its axis, and with short names as plain text."""
     mentioned = (name for lane in lanes for name in (*CODE.findall(lane.what), *lane.runs))
-    names = Names(labels=short_labels(mentioned) | dict(time.names.labels))
+    names = NameStyles(labels=short_labels(mentioned) | dict(time.names.labels))
 
     def what(lane: Lane) -> str:
         if lane.is_action:  # its label is a phrase, which `action_lanes` has shortened
@@ -285,7 +285,7 @@ def with_downtime(run: Events | Backdrop) -> pl.DataFrame:
     )
 
 
-def alerts_of(timeline: Timeline) -> tuple[list[Alert], list[str]]:
+def alerts_of(timeline: Timeline) -> tuple[list[AlertSpan], list[str]]:
     """Return the alerts for a chart, and notes on those that it leaves out."""
     if timeline.recording is None:
         return [], []
@@ -297,7 +297,7 @@ def alerts_of(timeline: Timeline) -> tuple[list[Alert], list[str]]:
             description += f", value {round(row['value'], 4)}"
         start, end = timeline.at([row["start"], row["end"]])
         description = shortened(description, LONGEST_TOOLTIP)
-        alerts.append(Alert(row["rule"], description, start, None if row["open"] else end))
+        alerts.append(AlertSpan(row["rule"], description, start, None if row["open"] else end))
     if len(alerts) < spans.height:
         return alerts, [f"the first {len(alerts):,} of {spans.height:,} alerts"]
     return alerts, []

@@ -67,7 +67,7 @@ class _Stop:
     across: float = 0
 
 
-class Layout(Generic[Node]):
+class GraphLayout(Generic[Node]):
     """The positions of nodes and arrows, from left to right or from top to bottom.
 
     Args:

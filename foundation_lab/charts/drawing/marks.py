@@ -51,7 +51,7 @@ class Intervals(NamedTuple):
     high: Values
 
 
-class Request(NamedTuple):
+class PointRequest(NamedTuple):
     """The request behind a point: its id, and code that draws it, or its whole journey."""
 
     id: str
@@ -73,8 +73,8 @@ class _Mark:
         group: Marks of one group are hidden together by a click in the legend; by default, those
             with the same name.
         texts: A text for the tooltip of each point or bar.
-        requests: The `Request` or None behind each point or bar; for a heat map, a list for each
-            row. A click opens its waterfall in a report, and pins its code in a notebook.
+        requests: The `PointRequest` or None behind each point or bar; for a heat map, a list for
+            each row. A click opens its waterfall in a report, and pins its code in a notebook.
         shows_values: Whether tooltips show the values, too.
         unit: The unit of the vertical values in tooltips.
     """

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import numpy as np
 
-from foundation_lab.charts.drawing.chart import Axis, Lane, Panel
+from foundation_lab.charts.drawing.chart import Axis, ChartPanel, Lane
 from foundation_lab.charts.drawing.incidents import merged
 from foundation_lab.charts.drawing.marks import Label, Marker, Points, Position, Rule, Share, period
 from foundation_lab.charts.drawing.texts import LONGEST_ROW_NAME, shortened, text_width
@@ -116,7 +116,7 @@ def with_ruler_drawn(chart: Chart) -> Chart:
     if chart.alerts:
         shares = Axis(range=(0, 1), is_visible=False, is_fixed=True)
         panels.append(
-            Panel(panels[0].x, shares, upward=panels[0].upward, follows=0, is_overlay=True)
+            ChartPanel(panels[0].x, shares, upward=panels[0].upward, follows=0, is_overlay=True)
         )
     room = rows and LANE_HEIGHT * (rows - 1) + lowest + _NAME_HEIGHT
     return replace(

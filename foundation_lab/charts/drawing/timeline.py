@@ -1,6 +1,6 @@
 """The time axis of all charts.
 
-It shows what `Clock.text` writes: the wall clock, or else seconds or the unit of a `Clock`.
+It shows what `WallClock.text` writes: the wall clock, or else seconds or the unit of a `WallClock`.
 """
 
 from __future__ import annotations
@@ -12,10 +12,10 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.charts.drawing.chart import Axis, RunTime
-from foundation_lab.charts.names import Names
+from foundation_lab.charts.names import NameStyles
 from foundation_lab.recording.frames.dataframes import Backdrop, backdrop_of, unit_in
 from foundation_lab.recording.frames.time_units import has_unknown_unit
-from foundation_lab.units.clock import Clock, clock_in
+from foundation_lab.units.clock import WallClock, clock_in
 from foundation_lab.units.formatting import SECOND
 
 if TYPE_CHECKING:
@@ -42,7 +42,7 @@ class Timeline:
 
     def __init__(
         self,
-        clock: Clock,
+        clock: WallClock,
         period: tuple[float, float] | None = None,
         backdrop: Backdrop | None = None,
         *,
@@ -50,7 +50,7 @@ class Timeline:
     ) -> None:
         self.backdrop, self.in_model_time = backdrop, in_model_time
         self.recording: Events | None = None
-        self.names = Names()
+        self.names = NameStyles()
         self.begin, self.end = period or (0.0, 0.0)
         self.span = self.end - self.begin if self.end > self.begin else 1.0
         self.clock = clock_in(clock.unit or unit_in(backdrop), clock.start, clock.length)
@@ -75,7 +75,7 @@ class Timeline:
         """
         clock = recording.clock
         if wall_clock is not None:
-            clock = Clock.of(recording.facts.start if wall_clock else None, clock.length)
+            clock = WallClock.of(recording.facts.start if wall_clock else None, clock.length)
         if wall_clock and clock.start is None:
             raise ValueError(
                 "wall_clock=True needs a recording with a wall-clock start. Use "
@@ -88,7 +88,7 @@ class Timeline:
 
     @classmethod
     def around(
-        cls, times: pl.Series, clock: Clock, backdrop: Backdrop | None, *, in_model_time: bool
+        cls, times: pl.Series, clock: WallClock, backdrop: Backdrop | None, *, in_model_time: bool
     ) -> Timeline:
         """Return the axis for a column of seconds, durations or dates.
 
@@ -97,7 +97,7 @@ class Timeline:
         if not times.dtype.is_temporal() or times.dtype == pl.Duration:
             clock = clock_in(clock.unit, None, clock.length)
         elif clock.start is None:  # dates without a run
-            timeline, zone = cls(Clock()), _zone(times)
+            timeline, zone = cls(WallClock()), _zone(times)
             timeline.axis = Axis(f"time ({zone})" if zone else "time", "date")
             return timeline
         period = None
@@ -139,13 +139,13 @@ class Timeline:
         return "time (s)" if is_real else "virtual time (s)"
 
 
-def _extremes(times: pl.Series, clock: Clock) -> list[float]:
+def _extremes(times: pl.Series, clock: WallClock) -> list[float]:
     """Return the first and the last time of a column, in seconds since the start."""
     ends = times.drop_nulls().sort()[[0, -1]]
     if clock.start is not None:
         ends = ends.cast(pl.Datetime) if ends.dtype == pl.Date else ends.dt.replace_time_zone(None)
         ends -= clock.start.replace(tzinfo=None)
-    return list(map(float, Timeline(Clock()).at(ends)))
+    return list(map(float, Timeline(WallClock()).at(ends)))
 
 
 def _zone(dates: pl.Series) -> str | None:

@@ -19,7 +19,7 @@ from foundation_lab.charts.drawing.scales import Tick
 from foundation_lab.charts.drawing.texts import some_names, text_width
 from foundation_lab.charts.page import surroundings
 from foundation_lab.charts.page.rulers import Ruler
-from foundation_lab.charts.page.surroundings import Period
+from foundation_lab.charts.page.surroundings import AxisPeriod
 from foundation_lab.charts.page.tooltips import WIDTH, Lists, packed, tracks_of
 from foundation_lab.charts.palette import ALERT_COLOUR, GRID, RESOLVED_COLOUR, variable
 from foundation_lab.charts.svg import elements
@@ -32,7 +32,7 @@ from foundation_lab.prose import sentences
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
-    from foundation_lab.charts.drawing.chart import Chart, Panel
+    from foundation_lab.charts.drawing.chart import Chart, ChartPanel
     from foundation_lab.charts.drawing.marks import Guide
     from foundation_lab.charts.drawing.scales import Scale
     from foundation_lab.charts.svg.coordinates import Plot
@@ -75,7 +75,7 @@ _ZOOM_CONTROL: Final = (
 )
 
 
-class Layout(NamedTuple):
+class ChartHtml(NamedTuple):
     """The HTML of a chart, its height in pixels in a picture, and the data for its script."""
 
     html: str
@@ -93,7 +93,7 @@ class _Cell(NamedTuple):
         width: The pixels of a drawing, such as a graph, which keeps its shape as it shrinks.
     """
 
-    panel: Panel
+    panel: ChartPanel
     plot: Plot
     y: Ruler
     guides: Sequence[Guide]
@@ -112,7 +112,7 @@ class _Cell(NamedTuple):
         return self.y.ticks(min(_TICKS, max(self.height // _BETWEEN_TICKS, 2)))
 
 
-def layout_of(chart: Chart, title: str) -> Layout:
+def layout_of(chart: Chart, title: str) -> ChartHtml:
     """Return a chart below a title, which may be empty."""
     rows = _rows(chart)
     cells = [cell for row in rows for cell in row if not cell.panel.is_text]
@@ -162,7 +162,7 @@ def layout_of(chart: Chart, title: str) -> Layout:
     named = [*surroundings.periods_of(chart, x), *_named_boxes(chart, x)]
     spans = [(round(WIDTH * start), round(WIDTH * end), text) for start, end, text in named]
     data = {"tracks": tracks, "lists": lists.all(), "periods": spans, "zoom": zoom}
-    return Layout(html, height, data)
+    return ChartHtml(html, height, data)
 
 
 def _rows(chart: Chart) -> list[list[_Cell]]:
@@ -266,11 +266,11 @@ def _in_lines(text: str) -> str:
     return "<br/>".join(map(safe, text.splitlines()))
 
 
-def _heading(panel: Panel) -> str:
+def _heading(panel: ChartPanel) -> str:
     return ", ".join(_words_above(panel))
 
 
-def _words_above(panel: Panel) -> list[str]:
+def _words_above(panel: ChartPanel) -> list[str]:
     """Return the heading, and the title of the vertical axis unless its ticks have the unit."""
     title = panel.y.title.replace("\n", " ")
     if panel.y.suffix:
@@ -278,7 +278,7 @@ def _words_above(panel: Panel) -> list[str]:
     return [words for words in (panel.heading, title, panel.remark) if words]
 
 
-def _title(panel: Panel) -> str:
+def _title(panel: ChartPanel) -> str:
     first, *rest = map(_in_lines, _words_above(panel) or [""])
     return f"<b>{first}</b>" + "".join(f" <span>{words}</span>" for words in rest)
 
@@ -302,7 +302,7 @@ def _name(start: str, end: str) -> str:
     return f"<s>{safe(start)}</s><u>{safe(end)}</u>"
 
 
-def _has_x_axis(panel: Panel, columns: int) -> bool:
+def _has_x_axis(panel: ChartPanel, columns: int) -> bool:
     """Return whether a panel has labels below it. In a grid, which wraps, each needs its own."""
     return panel.x.is_visible and (panel.x.is_labelled or columns > 1)
 
@@ -344,7 +344,7 @@ def _names(ticks: Sequence[Tick]) -> str:
     return f'<div class="{style}" style="--each:{width:.1f}%">{labels}</div>'
 
 
-def _x_title(panel: Panel) -> str:
+def _x_title(panel: ChartPanel) -> str:
     """Return the title. The ticks of a run's time have units, so they need only its dating."""
     if panel.x.time is None or not panel.x.title:
         return panel.x.full_title
@@ -410,13 +410,13 @@ def _lines(text: str, width: float) -> int:
 # -- Legend ----------------------------------------------------------------------------------------
 
 
-def _named_boxes(chart: Chart, x: Scale) -> Iterator[Period]:
+def _named_boxes(chart: Chart, x: Scale) -> Iterator[AxisPeriod]:
     """Yield the named periods that lie behind all panels."""
     for box in chart.guides:
         if isinstance(box, Box) and box.name and (box.panel is None or not chart.panels[1:]):
             start, end = share_of(box.start.x, x), share_of(box.end.x, x)
             if math.isfinite(start + end):
-                yield Period(start, end, box.name)
+                yield AxisPeriod(start, end, box.name)
 
 
 def _keys(chart: Chart) -> list[Key]:

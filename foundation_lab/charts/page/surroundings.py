@@ -14,7 +14,7 @@ from foundation_lab.charts.svg.elements import safe
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from foundation_lab.charts.drawing.chart import Caption, Chart, Lane, Panel
+    from foundation_lab.charts.drawing.chart import Caption, Chart, ChartPanel, Lane
     from foundation_lab.charts.drawing.scales import Scale
 
 _AXES: Final = {"narrow": 280, "usual": 560, "wide": 840}
@@ -23,7 +23,7 @@ _AXES: Final = {"narrow": 280, "usual": 560, "wide": 840}
 _AFTER_CLAUSE: Final = re.compile(r"(?<=[·,]) ")
 
 
-class Period(NamedTuple):
+class AxisPeriod(NamedTuple):
     """A fault or an alert between two shares of the horizontal axis, with words for a tooltip."""
 
     start: float
@@ -31,10 +31,10 @@ class Period(NamedTuple):
     text: str
 
 
-def periods_of(chart: Chart, x: Scale) -> list[Period]:
+def periods_of(chart: Chart, x: Scale) -> list[AxisPeriod]:
     """Return all that the ruler and the lines of alerts mark."""
     periods = [
-        Period(x.share(start), x.share(end), ", ".join(filter(None, [lane.what, lane.note])))
+        AxisPeriod(x.share(start), x.share(end), ", ".join(filter(None, [lane.what, lane.note])))
         for lane in chart.lanes
         if lane.what
         for start, end in lane.spans
@@ -74,7 +74,7 @@ def lanes(chart: Chart, x: Scale) -> tuple[str, int]:
     return f'<div class="marked">{drawn}</div>', height
 
 
-def captions(panel: Panel, y: Scale, height: int) -> str:
+def captions(panel: ChartPanel, y: Scale, height: int) -> str:
     """Return the labels beside a panel. They are in normal flow, so no font makes them overlap."""
     if not panel.captions:
         return ""
@@ -114,14 +114,14 @@ def _lane(lane: Lane, x: Scale) -> str:
     return f'<p style="--at:{spans[0][0]:z.4f}">{name}</p><div>{_zooming(bars)}</div>'
 
 
-def _alerts(chart: Chart, x: Scale) -> Iterator[tuple[str, Period]]:
+def _alerts(chart: Chart, x: Scale) -> Iterator[tuple[str, AxisPeriod]]:
     moments = {}  # lines closer than a hundredth of the axis would merge
     for alert in reversed(chart.alerts):
         for style, time in (("fires", alert.start), ("resolved", alert.end)):
             if time is not None:
                 at = x.share(time)
                 text = f"alert {style}: {alert.description}"
-                moments[style, int(100 * at)] = style, Period(at, at, text)
+                moments[style, int(100 * at)] = style, AxisPeriod(at, at, text)
     return reversed(moments.values())
 
 

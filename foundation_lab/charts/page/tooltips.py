@@ -22,7 +22,7 @@ from foundation_lab.charts.drawing.texts import LONGEST_TOOLTIP, shortened
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
-    from foundation_lab.charts.drawing.marks import Mark, Request
+    from foundation_lab.charts.drawing.marks import Mark, PointRequest
     from foundation_lab.charts.drawing.scales import Numbers
     from foundation_lab.charts.page.rulers import Ruler
     from foundation_lab.charts.svg.coordinates import Placed, Plot
@@ -48,7 +48,7 @@ class Offer(NamedTuple):
 
     line: int
     y: float
-    request: Request
+    request: PointRequest
 
 
 class Stop(NamedTuple):
@@ -62,7 +62,7 @@ class Stop(NamedTuple):
     offers: list[Offer]
 
 
-class Track(NamedTuple):
+class TooltipTrack(NamedTuple):
     """Some stops, and the names that stand before their texts."""
 
     names: Sequence[str]
@@ -84,7 +84,7 @@ class Lists:
         return list(self._numbers)
 
 
-def packed(track: Track, lists: Lists) -> dict[str, Any]:
+def packed(track: TooltipTrack, lists: Lists) -> dict[str, Any]:
     """Return a track as the script reads it: by column, and each column by its number."""
     lefts, rights, ys, headings, texts, offers = zip(*track.stops, strict=True)
 
@@ -106,15 +106,15 @@ def packed(track: Track, lists: Lists) -> dict[str, Any]:
     }
 
 
-def packed_code(request: Request, lists: Lists) -> tuple[str, int]:
+def packed_code(request: PointRequest, lists: Lists) -> tuple[str, int]:
     """Return the id, and the number of the code around it, which is the same for many requests."""
     return request.id, lists.add(request.code.split(request.id or None))
 
 
-def tracks_of(plot: Plot, x: Ruler, y: Ruler) -> list[Track]:
+def tracks_of(plot: Plot, x: Ruler, y: Ruler) -> list[TooltipTrack]:
     """Return the tracks of a panel, with its rows from top to bottom."""
     curves, in_rows = [], defaultdict(list)
-    tracks: list[Track] = []
+    tracks: list[TooltipTrack] = []
     for placed in plot.marks:
         mark = placed.mark
         if not (mark.texts or mark.shows_values):
@@ -126,7 +126,7 @@ def tracks_of(plot: Plot, x: Ruler, y: Ruler) -> list[Track]:
         elif isinstance(mark, Line | Points | Bars):
             stops = list(_items(mark, placed, x, y))
             if not y.has_names:
-                tracks.append(Track([""], _fewer(stops)))
+                tracks.append(TooltipTrack([""], _fewer(stops)))
             for stop in stops if y.has_names else ():
                 in_rows[y.name_near(stop.y or 0).share].append(stop)
     tracks += [_row_track(stops, share) for share, stops in in_rows.items()]
@@ -169,7 +169,9 @@ def _text(mark: Mark, n: int, values: Sequence[float], ruler: Ruler, *known: str
     return "\n".join([shortened(line, LONGEST_TOOLTIP) for line in text.split("\n")])
 
 
-def _offers(requests: Sequence[Request | None], n: int, y: float, line: int = 0) -> list[Offer]:
+def _offers(
+    requests: Sequence[PointRequest | None], n: int, y: float, line: int = 0
+) -> list[Offer]:
     request = requests[n] if len(requests) else None
     return [] if request is None else [Offer(line, y if math.isfinite(y) else 1, request)]
 
@@ -223,9 +225,9 @@ def _curve(placed: Placed, x: Ruler, y: Ruler) -> _Curve:
     return _Curve(mark, left[order], right[order], order, values, y)
 
 
-def _joint_track(curves: Sequence[_Curve], x: Ruler) -> Track:
+def _joint_track(curves: Sequence[_Curve], x: Ruler) -> TooltipTrack:
     if not curves:
-        return Track([], [])
+        return TooltipTrack([], [])
     if len(curves) > _MOST_LISTED:  # the lines that stand out are drawn last, but read first
         curves = sorted(curves, key=lambda curve: curve.is_thin)
     lefts, rights = _stops_of(curves, x)
@@ -251,7 +253,7 @@ def _joint_track(curves: Sequence[_Curve], x: Ruler) -> Track:
         names.append("")
         for stop, lower in zip(stops, is_lower.sum(axis=0).tolist(), strict=True):
             stop.texts.append(f"and {lower:,} lower" if lower else "")
-    return Track(names, stops)
+    return TooltipTrack(names, stops)
 
 
 def _are_lower(heights: Numbers) -> Numbers:
@@ -325,13 +327,13 @@ def _items(mark: Line | Points | Bars, placed: Placed, x: Ruler, y: Ruler) -> It
         yield Stop(left, right, height, heading, [text], _offers(mark.requests, n, height))
 
 
-def _row_track(stops: Sequence[Stop], y: float) -> Track:
+def _row_track(stops: Sequence[Stop], y: float) -> TooltipTrack:
     """Return a row with one tooltip for a few dots or bars, and otherwise with one for each."""
     if len(stops) > _MOST_LISTED or any(stop.offers for stop in stops):
-        return Track([""], _fewer(stops))
+        return TooltipTrack([""], _fewer(stops))
     left, right = min(stop.left for stop in stops), max(stop.right for stop in stops)
     lines = dict.fromkeys(stop.texts[0] for stop in stops)
-    return Track([""], [Stop(left, right, y, stops[0].heading, ["\n".join(lines)], [])])
+    return TooltipTrack([""], [Stop(left, right, y, stops[0].heading, ["\n".join(lines)], [])])
 
 
 def _fewer(stops: Sequence[Stop]) -> list[Stop]:
@@ -342,7 +344,7 @@ def _fewer(stops: Sequence[Stop]) -> list[Stop]:
     return sorted(stops, key=lambda stop: stop.left)
 
 
-def _heat_tracks(heat: Heat, placed: Placed, x: Ruler, y: Ruler) -> Iterator[Track]:
+def _heat_tracks(heat: Heat, placed: Placed, x: Ruler, y: Ruler) -> Iterator[TooltipTrack]:
     xs, ys = x.scale.shares(placed.xs).tolist(), y.scale.shares(placed.ys).tolist()
     headings = list(map(x.place, xs, xs[1:]))
     for row, values in enumerate(np.array(heat.cells, dtype=float).tolist()):
@@ -354,4 +356,4 @@ def _heat_tracks(heat: Heat, placed: Placed, x: Ruler, y: Ruler) -> Iterator[Tra
                 text = y.amount(values[column], heat.unit or heat.name or " ")
             stops.append(Stop(xs[column], xs[column + 1], middle, heading, [text], []))
         if np.isfinite([middle, *xs]).all():
-            yield Track([name], stops)
+            yield TooltipTrack([name], stops)

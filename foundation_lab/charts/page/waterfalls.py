@@ -22,7 +22,7 @@ from foundation_lab.units.formatting import nice_width, printable
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-    from foundation_lab.charts.shapes.waterfall import Span, Waterfall, WaterfallChart
+    from foundation_lab.charts.shapes.waterfall import Waterfall, WaterfallChart, WaterfallRow
 
 _WHOLE: Final = 1000
 """Positions are thousandths of the axis, which is about one for each pixel."""
@@ -82,7 +82,7 @@ def figure_of_waterfall(chart: WaterfallChart) -> tuple[str, int, dict[str, Any]
     return f'<div class="drawn">{picture(chart)}</div>', chart.height + _PADDING, data
 
 
-def _span(span: Span, length: float) -> list[int | str]:
+def _span(span: WaterfallRow, length: float) -> list[int | str]:
     scale = _WHOLE / (length or 1)
 
     def place(time: float) -> int:

@@ -15,7 +15,7 @@ from foundation_lab.charts.drawing.texts import shortened
 from foundation_lab.charts.palette import BLUE
 from foundation_lab.charts.shapes.dots import MOST_ROWS
 from foundation_lab.charts.shapes.lines import MOST_PANELS, panel_height
-from foundation_lab.charts.shapes.scale import Scale, finite, first, floats
+from foundation_lab.charts.shapes.scale import DisplayUnit, finite, first, floats
 from foundation_lab.units.values import Formatter
 
 if TYPE_CHECKING:
@@ -32,7 +32,7 @@ _CONSTANT_WIDTH: Final = 0.02
 """The bin of a constant has no width, so its bar gets this fraction of the axis."""
 
 
-class Bars(NamedTuple):
+class BarGroup(NamedTuple):
     """Bars of one colour, which share an entry in the legend if they have a name.
 
     Attributes:
@@ -52,12 +52,12 @@ class Bars(NamedTuple):
     is_hatched: bool = False
 
 
-class Panel(NamedTuple):
+class BarPanel(NamedTuple):
     """Bars that share a horizontal axis, which reaches at least `floor`."""
 
     quantity: str
     unit: str
-    bars: Sequence[Bars]
+    bars: Sequence[BarGroup]
     heading: str = ""
     floor: float = 0
 
@@ -76,7 +76,7 @@ class Histogram(NamedTuple):
 def bars(
     title: str,
     rows: Sequence[str],
-    panels: Sequence[Panel],
+    panels: Sequence[BarPanel],
     *,
     is_stacked: bool = False,
     notes: Sequence[str] = (),
@@ -105,7 +105,7 @@ def bars(
         ends = [floats(one.lengths) + _starts(one) for one in panel.bars]
         if is_stacked:
             ends = [np.nansum(ends, axis=0)]
-        scale = Scale.of(panel.unit, *ends, in_model_time=in_model_time)
+        scale = DisplayUnit.of(panel.unit, *ends, in_model_time=in_model_time)
         x = Axis(scale.title(panel.quantity), from_zero=True)
         if panel.floor and finite(*ends).round(9).max(initial=0) <= panel.floor:
             x = replace(x, range=(0, panel.floor * scale.factor))
@@ -150,7 +150,7 @@ def histograms(
     )
     canvas.notes += notes
     for panel, histogram in enumerate(shown):
-        scale = Scale.of(histogram.unit, histogram.span, in_model_time=in_model_time)
+        scale = DisplayUnit.of(histogram.unit, histogram.span, in_model_time=in_model_time)
         lowest, highest = scale.at(histogram.span).tolist()
         is_constant = np.isclose(lowest, highest, atol=0)
         margin = (abs(highest) or 1) if is_constant else (highest - lowest) * _CONSTANT_WIDTH
@@ -167,5 +167,5 @@ def histograms(
     return canvas.finish()
 
 
-def _starts(one: Bars) -> Data:
+def _starts(one: BarGroup) -> Data:
     return [0] if one.starts is None else floats(one.starts)

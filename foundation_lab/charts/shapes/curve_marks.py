@@ -12,7 +12,7 @@ from foundation_lab.charts.drawing.chart import Caption
 from foundation_lab.charts.drawing.labels import labels_of
 from foundation_lab.charts.drawing.marks import Band, Bars, Intervals, Line, Marker, Points, Steps
 from foundation_lab.charts.drawing.texts import LONGEST_NAME, LONGEST_TITLE, shortened
-from foundation_lab.charts.names import Names
+from foundation_lab.charts.names import NameStyles
 from foundation_lab.charts.palette import BLACK, GREY, colours_of, translucent
 from foundation_lab.charts.request_ids import requests_of
 from foundation_lab.charts.shapes.scale import finite, first, floats
@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from foundation_lab.charts.drawing.marks import Dash, Symbol
     from foundation_lab.charts.drawing.scales import Numbers
     from foundation_lab.charts.shapes.curves import Curve, Panel
-    from foundation_lab.charts.shapes.scale import Data, Scale
+    from foundation_lab.charts.shapes.scale import Data, DisplayUnit
 
     CurveMark = Line | Points | Bars | Band
 
@@ -42,7 +42,7 @@ _SYMBOLS: Final[tuple[Symbol, ...]] = (
 )  # fmt: skip
 """The markers tell estimates apart, also those that are grey."""
 
-_NO_NAMES: Final = Names()
+_NO_NAMES: Final = NameStyles()
 
 _DASHES: Final[tuple[Dash, ...]] = ("dash", "dashdot", "dot")
 
@@ -79,7 +79,7 @@ class Pen:
         notes: list[str],
         *,
         is_over_time: bool = True,
-        names: Names = _NO_NAMES,
+        names: NameStyles = _NO_NAMES,
         plural: str = "series",
         most_points: int = MAX_POINTS,
     ) -> None:
@@ -109,7 +109,7 @@ class Pen:
             self._dashes |= {name: dash for name, dash in covering if not names.has_key(name)}
             self._dashes |= {group: "dash" for group in groups if names.is_dashed(group)}
 
-    def caption(self, curve: Curve, scale: Scale, note: str) -> Caption | None:
+    def caption(self, curve: Curve, scale: DisplayUnit, note: str) -> Caption | None:
         """Return the label at the end of a line, if that is drawn."""
         if (colour := self._colour(curve)) is None:
             return None
@@ -117,7 +117,7 @@ class Pen:
         is_dashed = self._dashes.get(curve.name, curve.dash) != "solid"
         return Caption(self._labels[curve.name], note, colour, end[0] if end else None, is_dashed)
 
-    def marks(self, panel: Panel, scale: Scale) -> Iterator[CurveMark]:
+    def marks(self, panel: Panel, scale: DisplayUnit) -> Iterator[CurveMark]:
         """Yield the marks of a panel, from the back to the front."""
         for curve in map(self._thinned, panel.curves):
             colour = self._colour(curve)
@@ -179,7 +179,7 @@ class Pen:
             self._notes.append(note)
         return thinned(curve, self._most_points)
 
-    def _over_time(self, curve: Curve, line: Line, scale: Scale) -> Iterator[CurveMark]:
+    def _over_time(self, curve: Curve, line: Line, scale: DisplayUnit) -> Iterator[CurveMark]:
         starts = np.asarray(line.x)
         ends = starts if curve.ends is None else self._positions(curve.ends)
         middles = starts + (ends - starts) / 2
@@ -210,7 +210,9 @@ class Pen:
             fitted = Line(f"{line.name} (fitted)", middles, scale.at(curve.fitted), colour)
             yield replace(fitted, dash="dash", unit=line.unit, in_legend=False)
 
-    def _over_parameter(self, curve: Curve, line: Line, scale: Scale, panel: Panel) -> CurveMark:
+    def _over_parameter(
+        self, curve: Curve, line: Line, scale: DisplayUnit, panel: Panel
+    ) -> CurveMark:
         dots = _points(line)
         if curve.kind == "points":
             pale = translucent(line.colour, 0.3)

@@ -12,7 +12,7 @@ if TYPE_CHECKING:
 
     import polars as pl
 
-    from foundation_lab.charts.drawing.marks import Dash, Request, Symbol
+    from foundation_lab.charts.drawing.marks import Dash, PointRequest, Symbol
     from foundation_lab.charts.shapes.scale import Data
     from foundation_lab.recording.in_code import Code
 
@@ -68,13 +68,13 @@ class Curve:
     is_lower_bound: bool = False
     is_minor: bool = False
     texts: Sequence[str] = ()
-    requests: Sequence[Request | None] = ()
+    requests: Sequence[PointRequest | None] = ()
     work: pl.DataFrame | None = None
     run: Code | None = None
     symbol: Symbol = "triangle-up"
 
 
-class Limit(NamedTuple):
+class LimitLine(NamedTuple):
     """A dashed line at a value, with a label. It crosses the whole panel unless it has a period."""
 
     value: float
@@ -83,7 +83,7 @@ class Limit(NamedTuple):
     colour: str = BLACK
 
 
-class Span(NamedTuple):
+class Shading(NamedTuple):
     """A shaded period, in seconds since the start. It is in the legend if it has a name.
 
     A span with a `group` takes the colour of those curves. One without a length is a dashed line.
@@ -116,8 +116,8 @@ class Panel:
     curves: Sequence[Curve]
     _: KW_ONLY
     quantity: str = ""
-    limits: Sequence[Limit] = ()
-    spans: Sequence[Span] = ()
+    limits: Sequence[LimitLine] = ()
+    spans: Sequence[Shading] = ()
     floor: float = 0
     like: float = 0
     from_zero: bool = True

@@ -11,12 +11,12 @@ import numpy as np
 
 from foundation_lab.charts.drawing import scales
 from foundation_lab.charts.drawing.canvas import Canvas
-from foundation_lab.charts.drawing.chart import USUAL_MARGINS, Axis, Panel
+from foundation_lab.charts.drawing.chart import USUAL_MARGINS, Axis, ChartPanel
 from foundation_lab.charts.drawing.labels import numbered, row_labels
 from foundation_lab.charts.drawing.marks import Intervals, Marker, Points, vertical_rule
 from foundation_lab.charts.drawing.texts import some_names, text_height
 from foundation_lab.charts.palette import BLACK, BLUE, GREY, translucent
-from foundation_lab.charts.shapes.scale import Scale, finite, first, floats
+from foundation_lab.charts.shapes.scale import DisplayUnit, finite, first, floats
 from foundation_lab.units.values import Formatter
 
 if TYPE_CHECKING:
@@ -80,7 +80,7 @@ class Dots:
 
 
 @dataclass(frozen=True, eq=False)
-class Column:
+class DotColumn:
     """A quantity with its own horizontal axis.
 
     Attributes:
@@ -104,7 +104,7 @@ class Column:
 def dots(
     title: str,
     rows: Sequence[str],
-    columns: Sequence[Column],
+    columns: Sequence[DotColumn],
     *,
     finding: str = "",
     notes: Sequence[str] = (),
@@ -131,7 +131,7 @@ def dots(
     headings, axes = [], []
     for panel, column in enumerate(columns):
         values = [each.values for each in column.dots]
-        scale = Scale.of(column.unit, *values, column.limits, in_model_time=in_model_time)
+        scale = DisplayUnit.of(column.unit, *values, column.limits, in_model_time=in_model_time)
         marks = [_points(each, names, column.unit, scale, write) for each in column.dots]
         axis = _axis(column, marks, scale, _TICKS // across, room=0.15 if is_labelled else 0.05)
         canvas.set_axes(panel, x=axis)
@@ -153,7 +153,9 @@ def dots(
     return _side_by_side(canvas, y, headings, axes, row_height * len(names))
 
 
-def _points(given: Dots, names: Sequence[str], unit: str, scale: Scale, write: Formatter) -> Points:
+def _points(
+    given: Dots, names: Sequence[str], unit: str, scale: DisplayUnit, write: Formatter
+) -> Points:
     """Return the dots that have a value and a row."""
     rows, values = np.asarray(given.rows, dtype=int), floats(given.values)
     kept = np.flatnonzero((rows < len(names)) & np.isfinite(values))
@@ -182,7 +184,9 @@ def _points(given: Dots, names: Sequence[str], unit: str, scale: Scale, write: F
     return replace(points, y=above, colour=translucent(GREY, 0.7), marker=Marker(5))
 
 
-def _axis(column: Column, marks: Sequence[Points], scale: Scale, ticks: int, room: float) -> Axis:
+def _axis(
+    column: DotColumn, marks: Sequence[Points], scale: DisplayUnit, ticks: int, room: float
+) -> Axis:
     """Return an axis with `room` at both ends, and few enough ticks for a narrow panel."""
     estimates = finite(*(mark.x for mark in marks))
     ends = (end for mark in marks for end in mark.x_intervals or ())
@@ -227,7 +231,7 @@ def _side_by_side(
     for number, (heading, axis) in enumerate(zip(headings, axes, strict=True)):
         line, place = divmod(number, across)
         left, top = place * (width + _GAP), 1 - line * (pixels + above) / height
-        panel = Panel(axis, replace(rows, is_labelled=place == 0), heading)
+        panel = ChartPanel(axis, replace(rows, is_labelled=place == 0), heading)
         edges = (left, min(left + width, 1)), (max(top - pixels / height, 0), top)
         panels.append(replace(panel, across=edges[0], upward=edges[1]))
     margins = USUAL_MARGINS._replace(top=USUAL_MARGINS.top + above - _AXIS_PIXELS)

@@ -18,7 +18,7 @@ from typing import Final, NamedTuple
 from foundation_lab.charts.drawing.canvas import Canvas
 from foundation_lab.charts.drawing.chart import Axis, Chart, Margins
 from foundation_lab.charts.drawing.labels import labels_of
-from foundation_lab.charts.drawing.layout import Layout, Point, Room, layers
+from foundation_lab.charts.drawing.layout import GraphLayout, Point, Room, layers
 from foundation_lab.charts.drawing.marks import Arrow, Label, Line, Marker, Points, Position
 from foundation_lab.charts.drawing.texts import SHARE_BEFORE, shortened, text_height, text_width
 from foundation_lab.charts.palette import BLACK
@@ -163,14 +163,14 @@ class _Graph:
             return label(Position(0, 0, right=-distance), side="right")
         return label(Position(0, 0, right=distance), side="left")
 
-    def _arrange(self) -> Layout[str]:
+    def _arrange(self) -> GraphLayout[str]:
         across, along = _FROM_NODE, _HEAD_ROOM
         beside, above = (across, along) if self._is_vertical else (along, across)
         dot = Room(beside, above, beside, above)
         nodes = {name: _enclose(dot, texts) for name, texts in self._nodes.items()}
         arrows = {arrow: _enclose(Room(), texts) for arrow, texts in self._labels.items()}
         layer = {name: 2 * number for name, number in layers(nodes, arrows).items()}
-        return Layout(layer, nodes, arrows, _GAP, is_vertical=self._is_vertical)
+        return GraphLayout(layer, nodes, arrows, _GAP, is_vertical=self._is_vertical)
 
     def _add_arrow(self, canvas: Canvas, arrow: tuple[str, str]) -> None:
         edge = self._arrows[arrow]

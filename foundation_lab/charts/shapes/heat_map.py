@@ -12,7 +12,7 @@ from foundation_lab.charts.drawing.chart import Axis
 from foundation_lab.charts.drawing.marks import Heat
 from foundation_lab.charts.palette import BLUE, translucent
 from foundation_lab.charts.shapes.lines import MOST_PANELS, panel_height
-from foundation_lab.charts.shapes.scale import Scale, first, floats
+from foundation_lab.charts.shapes.scale import DisplayUnit, first, floats
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -29,7 +29,7 @@ _COUNT_COLOURS: Final = ((0, translucent(BLUE, 0.08)), (1, BLUE))
 """Even the lowest count has some colour, to set it apart from an empty cell."""
 
 
-class Counts(NamedTuple):
+class BinCounts(NamedTuple):
     """``counts[bin][window]`` values lie between two `edges` of bins and two `times`."""
 
     heading: str
@@ -41,7 +41,7 @@ class Counts(NamedTuple):
 def heat_map(
     title: str,
     time: Timeline,
-    panels: Sequence[Counts],
+    panels: Sequence[BinCounts],
     quantity: str,
     unit: str,
 ) -> Chart:
@@ -51,7 +51,9 @@ def heat_map(
     joined = math.ceil(max(panel.counts.shape[1] for panel in panels) / _MOST_COLUMNS)
     if joined > 1:
         notes.append(f"{joined:,} windows in each column")
-    scale = Scale.of(unit, *(panel.edges for panel in panels), in_model_time=time.in_model_time)
+    scale = DisplayUnit.of(
+        unit, *(panel.edges for panel in panels), in_model_time=time.in_model_time
+    )
     edges = floats(panels[0].edges)
     widths = np.diff(edges)
     is_log = edges[0] > 0 and not np.allclose(widths[:2], widths[0], atol=0)

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
     from foundation_lab.charts.shapes.curve_marks import Pen
     from foundation_lab.charts.shapes.curves import Curve, Panel
-    from foundation_lab.charts.shapes.scale import Scale
+    from foundation_lab.charts.shapes.scale import DisplayUnit
     from foundation_lab.units.values import Formatter
 
 
@@ -25,7 +25,7 @@ def lines_in(panel: Panel) -> list[Curve]:
     return [curve for curve in panel.curves if curve.kind in {"line", "steps"} and len(curve.x)]
 
 
-def captions_of(panel: Panel, scale: Scale, pen: Pen, write: Formatter) -> list[Caption]:
+def captions_of(panel: Panel, scale: DisplayUnit, pen: Pen, write: Formatter) -> list[Caption]:
     """Return a caption for each line, highest first. Minor lines, or those at 0, share one."""
     lines = [curve for curve in lines_in(panel) if curve.name or curve.note]
     lines.sort(key=lambda curve: -finite(curve.y).max(initial=0))

@@ -13,12 +13,18 @@ from foundation_lab.charts.drawing.captions import height_of
 from foundation_lab.charts.drawing.chart import USUAL_MARGINS, Axis
 from foundation_lab.charts.drawing.marks import Label, Position, Rule, Share, period, vertical_rule
 from foundation_lab.charts.drawing.texts import text_width
-from foundation_lab.charts.names import Names
+from foundation_lab.charts.names import NameStyles
 from foundation_lab.charts.palette import translucent
 from foundation_lab.charts.shapes.curve_marks import Pen
 from foundation_lab.charts.shapes.curves import Parameter
 from foundation_lab.charts.shapes.line_ends import captions_of
-from foundation_lab.charts.shapes.scale import Scale, calls_for_logarithms, finite, first, gaps
+from foundation_lab.charts.shapes.scale import (
+    DisplayUnit,
+    calls_for_logarithms,
+    finite,
+    first,
+    gaps,
+)
 from foundation_lab.charts.shapes.thinning import MAX_POINTS
 from foundation_lab.units.values import Formatter
 
@@ -91,7 +97,7 @@ def lines(
         place,
         remarks,
         is_over_time=is_over_time,
-        names=Names() if isinstance(x, Parameter) else x.names,
+        names=NameStyles() if isinstance(x, Parameter) else x.names,
         plural=plural,
         most_points=most_points,
     )
@@ -130,13 +136,13 @@ def panel_height(panels: int) -> int:
     return {1: 300, 2: 190}.get(panels, 145)
 
 
-def scale_of(panel: Panel, *, in_model_time: bool) -> Scale:
+def scale_of(panel: Panel, *, in_model_time: bool) -> DisplayUnit:
     """Return the displayed unit of a panel."""
     values = [[panel.like]] if panel.like else [curve.y for curve in panel.curves]
-    return Scale.of(panel.unit, *values, in_model_time=in_model_time)
+    return DisplayUnit.of(panel.unit, *values, in_model_time=in_model_time)
 
 
-def _value_axis(panel: Panel, scale: Scale) -> Axis:
+def _value_axis(panel: Panel, scale: DisplayUnit) -> Axis:
     title = scale.title(panel.quantity)
     title = textwrap.fill(
         title, max(_TITLE_CHARACTERS, len(title) * 2 // 3), break_on_hyphens=False
@@ -160,8 +166,8 @@ def _parameter_axis(x: Parameter, panels: Sequence[Panel]) -> tuple[Axis, Callab
     """Return the axis, and the function that places values on it."""
     given = [value for panel in panels for curve in panel.curves for value in curve.x]
     if any(isinstance(value, str) for value in given):
-        return Axis(Scale("").title(x.name), "category"), list
-    scale = Scale.of(x.unit, given)
+        return Axis(DisplayUnit("").title(x.name), "category"), list
+    scale = DisplayUnit.of(x.unit, given)
     values = sorted(set(scale.at(given).tolist()))
     is_log = calls_for_logarithms(values) if x.is_log is None else x.is_log
     ticks = values if _have_room(values, is_log=is_log) else ()
@@ -190,7 +196,7 @@ def spans_of(panel: Panel, place: Callable[[Data], Any], pen: Pen) -> Iterator[G
             yield replace(box, name=span.name)
 
 
-def _limits(panel: Panel, place: Callable[[Data], Any], scale: Scale) -> Iterator[Guide]:
+def _limits(panel: Panel, place: Callable[[Data], Any], scale: DisplayUnit) -> Iterator[Guide]:
     for limit in panel.limits:
         start, end = (Share(0), Share(1)) if limit.period is None else place(limit.period)
         height = limit.value * scale.factor

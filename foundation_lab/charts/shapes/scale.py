@@ -32,7 +32,7 @@ _FEWEST_FOR_LOGARITHMS: Final = 3
 """Two values lie at the ends of any axis, so it takes a third to show which axis suits them."""
 
 
-class Scale(NamedTuple):
+class DisplayUnit(NamedTuple):
     """A displayed unit, and the factor that converts values to it.
 
     >>> scale = Scale.of(SECONDS, [0.02, None, 0.25])
@@ -44,7 +44,7 @@ class Scale(NamedTuple):
     factor: float = 1
 
     @classmethod
-    def of(cls, unit: str, *values: Data, in_model_time: bool = False) -> Scale:
+    def of(cls, unit: str, *values: Data, in_model_time: bool = False) -> DisplayUnit:
         """Return the scale that suits the largest value. An unknown unit is displayed as it is."""
         if unit == SHARE:
             return cls("%", 100)

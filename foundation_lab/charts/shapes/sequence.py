@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import msgspec
 
-from foundation_lab.charts.drawing.chart import Axis, Chart, Margins, Panel
+from foundation_lab.charts.drawing.chart import Axis, Chart, ChartPanel, Margins
 from foundation_lab.charts.drawing.labels import fitted, numbered, short_labels
 from foundation_lab.charts.drawing.marks import Box, Label, Line, Marker, Points, Position, Rule
 from foundation_lab.charts.drawing.texts import ACTION_SIGN, LONGEST_NAME, shortened
@@ -93,7 +93,7 @@ _DIGITS: Final = 4
 """The significant digits of such a number. With three, close bids would often look equal."""
 
 
-class Row(msgspec.Struct, frozen=True):
+class DiagramRow(msgspec.Struct, frozen=True):
     """One row of a diagram.
 
     Attributes:
@@ -120,7 +120,7 @@ class Row(msgspec.Struct, frozen=True):
 class Sequence(NamedTuple):
     """The `rows` of a diagram, with its `title` and `note`."""
 
-    rows: list[Row]
+    rows: list[DiagramRow]
     title: str = ""
     note: str = ""
 
@@ -136,7 +136,7 @@ class Sequence(NamedTuple):
         return replace(chart, title="", notes=(), margins=margins, height=height)
 
 
-def places_of(rows: list[Row]) -> dict[str, int]:
+def places_of(rows: list[DiagramRow]) -> dict[str, int]:
     """Return the position of each agent, in order of appearance; ``n1`` stands beside ``n2``."""
     names = [row.data[end] for row in rows if row.kind == "message" for end in ("from", "to")]
     names += [row.data["agent_id"] for row in rows if row.kind in {"down", "up", *_ON_LIFELINE}]
@@ -172,7 +172,7 @@ def rounded(text: str) -> str:
 class _Drawing:
     """The parts of a figure, in which x is the position of an agent and y that of a row."""
 
-    def __init__(self, rows: list[Row]) -> None:
+    def __init__(self, rows: list[DiagramRow]) -> None:
         self.rows = rows
         self.places = places_of(rows)
         self.times = [round(row.time, 9) for row in rows]
@@ -231,7 +231,7 @@ class _Drawing:
         return Chart(
             title=title,
             notes=[note],
-            panels=[Panel(lifelines, times)],
+            panels=[ChartPanel(lifelines, times)],
             marks=list(self._marks()),
             guides=[*self.shapes, *(replace(text, room=text.room or 1) for text in self.texts)],
             height=round(_MARGINS.top + _MARGINS.bottom + ROW_PIXELS * (self.bottom + 1)),
@@ -248,7 +248,7 @@ class _Drawing:
             label = Label(text, Position(x, y), WHITE, background=BLACK, room=0.96 / self.width)
             self.texts.append(replace(label, tooltip=shortened(name, 120)))
 
-    def _arrow(self, row: Row, y: float) -> None:
+    def _arrow(self, row: DiagramRow, y: float) -> None:
         data = row.data
         start, target = self.places[data["from"]], self.places[data["to"]]
         head = "triangle-right" if target > start else "triangle-left"
@@ -269,7 +269,7 @@ class _Drawing:
             data["outcome"], path, _tooltip(row), "x" if data["outcome"] == "dropped" else head
         )
 
-    def _caption(self, text: str, row: Row, ends: tuple[float, float], y: float) -> None:
+    def _caption(self, text: str, row: DiagramRow, ends: tuple[float, float], y: float) -> None:
         # A text that is longer than its arrow extends towards the middle of the figure.
         side: Side
         at, side = Position(min(ends), y, right=18, up=2), "left"
@@ -278,7 +278,7 @@ class _Drawing:
         label = Label(text, at, side=side, edge="bottom", background=_BEHIND_TEXT)
         self.texts.append(replace(label, tooltip=_tooltip(row)))
 
-    def _mark(self, row: Row, y: float) -> None:
+    def _mark(self, row: DiagramRow, y: float) -> None:
         _, colour, symbol = _ON_LIFELINE[row.kind]
         x, tooltip = self.places[row.data["agent_id"]], shortened(row.text, 200)
         self.points[row.kind].append((x, y, tooltip, symbol, 9))
@@ -295,12 +295,12 @@ class _Drawing:
             return Label(text, Position(x, y, right=-10), side="right")
         return Label(text, Position(x, y, right=10), side="left")
 
-    def _verdict(self, row: Row, y: float) -> None:
+    def _verdict(self, row: DiagramRow, y: float) -> None:
         self.shapes.append(Rule(Position(-0.5, y), Position(self.width - 0.5, y), RED, width=1.5))
         at = Position(self.middle, y)
         self.texts.append(Label(shortened(row.text, 80), at, WHITE, background=RED))
 
-    def _action(self, row: Row, y: float) -> None:
+    def _action(self, row: DiagramRow, y: float) -> None:
         self.shapes.append(Rule(Position(-0.5, y), Position(self.width - 0.5, y), ACTION_COLOUR))
         name = Label(f"{ACTION_SIGN} {shortened(row.text, 70)}", Position(self.middle, y))
         self.texts.append(replace(name, background=WHITE, outline=ACTION_COLOUR))
@@ -405,7 +405,7 @@ def _time_text(seconds: float) -> str:
     return f"{seconds:,.3f} s"
 
 
-def _tooltip(row: Row) -> str:
+def _tooltip(row: DiagramRow) -> str:
     data = row.data
     route = f"{data['from']} to {data['to']} at {_time_text(row.time)}"
     if data.get("sent") not in {None, row.time}:

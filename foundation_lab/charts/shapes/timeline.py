@@ -29,7 +29,7 @@ from foundation_lab.charts.shapes.line_ends import (
     lines_in,
 )
 from foundation_lab.charts.shapes.lines import spans_of
-from foundation_lab.charts.shapes.scale import Scale, finite, floats
+from foundation_lab.charts.shapes.scale import DisplayUnit, finite, floats
 from foundation_lab.units.formatting import SECOND, first_few, nice_width
 from foundation_lab.units.values import SECONDS, SHARE, Formatter
 
@@ -39,7 +39,7 @@ if TYPE_CHECKING:
     from foundation_lab.charts.drawing.chart import Form, Lane
     from foundation_lab.charts.drawing.marks import Guide, Mark, Side
     from foundation_lab.charts.drawing.timeline import Timeline
-    from foundation_lab.charts.shapes.curves import Curve, Limit
+    from foundation_lab.charts.shapes.curves import Curve, LimitLine
 
 # Sizes in pixels
 _ABOVE: Final[dict[Form, int]] = {
@@ -90,7 +90,7 @@ Row: TypeAlias = Panel | Strip | Text
 
 
 class _Drawn(NamedTuple):
-    panel: chart.Panel
+    panel: chart.ChartPanel
     height: int
     marks: Sequence[Mark] = ()
     guides: Sequence[Guide] = ()
@@ -177,7 +177,9 @@ class _Drawer:
             row = Text(row.heading, " · ".join(filter(None, [constant, row.remark, limits])))
         form: Form = "section" if row.is_section else "text"
         # plotly refuses a panel without height.
-        return _Drawn(chart.Panel(_HIDDEN, _HIDDEN, row.heading, remark=row.remark, form=form), 1)
+        return _Drawn(
+            chart.ChartPanel(_HIDDEN, _HIDDEN, row.heading, remark=row.remark, form=form), 1
+        )
 
     def _constant(self, panel: Panel) -> str:
         """Return the words that replace a panel, if its lines would say no more than those."""
@@ -200,9 +202,9 @@ class _Drawer:
         limits = [one for one in panel.limits if lowest <= one.value <= _FARTHEST_LIMIT * highest]
         limits = limits[:_MOST_LIMITS]
         highest = max([highest, *(limit.value for limit in limits)]) or 1
-        scale = Scale.of(panel.unit, [highest], in_model_time=self._write.in_model_time)
+        scale = DisplayUnit.of(panel.unit, [highest], in_model_time=self._write.in_model_time)
         if panel.is_log and panel.unit == SECONDS and scale.factor < 1:
-            scale = Scale(SECONDS)  # a tenth of a minute is no round time
+            scale = DisplayUnit(SECONDS)  # a tenth of a minute is no round time
 
         captions = captions_of(panel, scale, self._pen, self._write)
         for limit in limits:
@@ -217,7 +219,7 @@ class _Drawer:
         guides = [*spans_of(panel, self._time.at, self._pen), *self._limits(limits, scale)]
         if height >= _LOWEST_WITH_PEAK:
             guides += self._peak(panel, scale)
-        drawn = chart.Panel(
+        drawn = chart.ChartPanel(
             _HIDDEN, y, panel.heading, remark=remark, form="chart", captions=captions
         )
         return _Drawn(
@@ -227,7 +229,7 @@ class _Drawer:
     def _strip(self, strip: Strip) -> _Drawn:
         panel = strip.panel
         highest = float(finite(*(curve.y for curve in panel.curves)).max(initial=panel.floor)) or 1
-        scale = Scale.of(panel.unit, [highest], in_model_time=self._write.in_model_time)
+        scale = DisplayUnit.of(panel.unit, [highest], in_model_time=self._write.in_model_time)
         top = highest * scale.factor
         y = Axis(range=(0, float(top)), ticks=[0], is_labelled=False, is_fixed=True)
         guides = [*self._limits([one for one in panel.limits if one.value <= highest], scale)]
@@ -239,11 +241,11 @@ class _Drawer:
         if strip.is_minor:
             captions = [caption._replace(at=top / 2) for caption in captions]
         form: Form = "substrip" if strip.is_minor else "strip"
-        drawn = chart.Panel(_HIDDEN, y, panel.heading, form=form, captions=captions)
+        drawn = chart.ChartPanel(_HIDDEN, y, panel.heading, form=form, captions=captions)
         height = max(panel.height, height_of(captions) - LINE // 2)
         return _Drawn(drawn, height, self._marks(panel, scale, y), guides)
 
-    def _marks(self, panel: Panel, scale: Scale, y: Axis) -> list[Mark]:
+    def _marks(self, panel: Panel, scale: DisplayUnit, y: Axis) -> list[Mark]:
         """Return the marks, with minor lines and those at 0 behind the rest, and flags on top."""
         top = AxisScale(y).number_at(1) / scale.factor
         curves = []
@@ -256,13 +258,13 @@ class _Drawer:
                 curves.append(curve)
         return list(self._pen.marks(replace(panel, curves=curves), scale))
 
-    def _limits(self, limits: Sequence[Limit], scale: Scale) -> Iterator[Guide]:
+    def _limits(self, limits: Sequence[LimitLine], scale: DisplayUnit) -> Iterator[Guide]:
         for limit in limits:
             start, end = self._time.at(limit.period) if limit.period else (Share(0), Share(1))
             height = limit.value * scale.factor
             yield Rule(Position(start, height), Position(end, height), limit.colour)
 
-    def _peak(self, panel: Panel, scale: Scale) -> Iterator[Label]:
+    def _peak(self, panel: Panel, scale: DisplayUnit) -> Iterator[Label]:
         """Yield the name and the value above the highest point, unless a bound may be higher."""
         lines = [curve for curve in lines_in(panel) if len(finite(curve.y))]
         if not lines or any(curve.note is not None for curve in lines_in(panel)):
@@ -308,7 +310,7 @@ def _tinted(panel: Panel) -> Panel:
     return replace(panel, curves=[tinted if one is solid[0] else one for one in panel.curves])
 
 
-def _value_axis(lowest: float, highest: float, scale: Scale, height: int) -> Axis:
+def _value_axis(lowest: float, highest: float, scale: DisplayUnit, height: int) -> Axis:
     """Return an axis with round ticks. It is logarithmic if it does not start at 0."""
     low, high = lowest * scale.factor, highest * scale.factor
     most = max(height // _BETWEEN_TICKS, 3)

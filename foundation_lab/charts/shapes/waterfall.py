@@ -56,7 +56,7 @@ _HEIGHTS: Final = {Phase.WAITING: 0.55, Phase.WORKING: 0.55, Phase.EITHER: 0.3}
 """Of the bars, as shares of a row."""
 
 
-class Span(NamedTuple):
+class WaterfallRow(NamedTuple):
     """A row of a waterfall. Times count from the start of the axis, in its unit.
 
     Attributes:
@@ -100,7 +100,7 @@ class Waterfall(NamedTuple):
     context: str
     verdict: str
     columns: Sequence[str]
-    spans: Sequence[Span]
+    spans: Sequence[WaterfallRow]
     total: int
     length: float
     unit: str
@@ -159,7 +159,7 @@ def chart_of(waterfall: Waterfall) -> WaterfallChart:
     return WaterfallChart(**vars(chart), waterfall=waterfall)
 
 
-def _tooltip(span: Span, columns: Sequence[str]) -> str:
+def _tooltip(span: WaterfallRow, columns: Sequence[str]) -> str:
     figures = (f"{name}: {text}" for name, text in zip(columns, span.figures, strict=True) if text)
     return "\n".join([" · ".join(filter(None, span[:3])), *figures])
 
@@ -218,7 +218,7 @@ def _markers(waterfall: Waterfall, tooltips: Sequence[str]) -> Iterator[Points]:
         yield Points(name, times, rows, colour, marker=marker, texts=texts, shows_values=False)
 
 
-def _add_names(canvas: Canvas, spans: Sequence[Span], names: Sequence[str]) -> int:
+def _add_names(canvas: Canvas, spans: Sequence[WaterfallRow], names: Sequence[str]) -> int:
     """Add the texts on the left, and return the room that they need."""
     texts = [
         " · ".join(filter(None, [name, span.failure]))

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Final, NamedTuple
 
 from foundation_lab.charts.drawing.captions import with_captions_drawn
-from foundation_lab.charts.drawing.chart import Chart, Panel
+from foundation_lab.charts.drawing.chart import Chart, ChartPanel
 from foundation_lab.charts.drawing.heading import (
     TITLE_LEFT,
     headings_of,
@@ -53,7 +53,7 @@ class Area(NamedTuple):
         """The lower edge."""
         return self.top + self.height
 
-    def of(self, panel: Panel) -> Area:
+    def of(self, panel: ChartPanel) -> Area:
         """Return the part that a panel takes."""
         (left, right), (bottom, top) = panel.across, panel.upward
         return Area(
@@ -145,11 +145,11 @@ def _panels(chart: Chart, plots: list[Plot], whole: Area) -> str:
     return "".join([*axes, behind, *contents, *remarks, in_front])
 
 
-def _x_ticks(panel: Panel, plot: Plot) -> list[Tick]:
+def _x_ticks(panel: ChartPanel, plot: Plot) -> list[Tick]:
     return plot.x.ticks(_X_TICKS) if panel.x.is_visible else []
 
 
-def _x_labels(panel: Panel, plot: Plot, area: Area) -> str:
+def _x_labels(panel: ChartPanel, plot: Plot, area: Area) -> str:
     ticks = _x_ticks(panel, plot) if panel.x.is_labelled else []
     characters = max(2, int(area.width / max(len(ticks), 1) / text_width("0")))
     y = area.bottom + _X_LABELS_BELOW
@@ -163,7 +163,7 @@ def _x_labels(panel: Panel, plot: Plot, area: Area) -> str:
     return f'<g class="x-axis">{"".join(labels)}</g>{title}'
 
 
-def _y_labels(panel: Panel, plot: Plot, area: Area) -> str:
+def _y_labels(panel: ChartPanel, plot: Plot, area: Area) -> str:
     labels = []
     for tick in plot.y.ticks(_Y_TICKS) if panel.y.is_labelled else []:
         y = area.bottom - tick.share * area.height

@@ -16,7 +16,7 @@ from foundation_lab._interface.interrupts import heeding_interrupts
 from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.analytics.analyses import referrals
 from foundation_lab.analytics.analyses.anomalies import wording
-from foundation_lab.analytics.analyses.anomalies.analysis import Summary, conclude, examine
+from foundation_lab.analytics.analyses.anomalies.analysis import RunAnomalies, conclude, examine
 from foundation_lab.analytics.analyses.anomalies.replicates import decided_by_seeds
 from foundation_lab.analytics.analyses.anomalies.rotation import FEWEST_SEEDS
 from foundation_lab.analytics.inputs.runs import Sweep
@@ -155,7 +155,7 @@ def _require_reruns(data: Any, seeds: object) -> None:
 
 
 @heeding_interrupts()
-def _with_other_seeds(survey: Survey[Summary], data: Any, seeds: int) -> Survey[Summary]:
+def _with_other_seeds(survey: Survey[RunAnomalies], data: Any, seeds: int) -> Survey[RunAnomalies]:
     """Return the survey of `data`, with each run's anomalies decided by `seeds` runs in total."""
     variants = []
     for variant, run in zip(survey.variants, _runs_in(data), strict=True):
@@ -174,7 +174,9 @@ def _runs_in(data: Any) -> list[Any]:
     return list(data.values()) if isinstance(data, Mapping) else [data]
 
 
-def _examine_others(run: Recording, query: Query, count: int) -> tuple[list[Summary], list[str]]:
+def _examine_others(
+    run: Recording, query: Query, count: int
+) -> tuple[list[RunAnomalies], list[str]]:
     """Return the summaries of the usable reruns, and caveats on the others."""
     from foundation_lab.experiments.anomalies.other_seeds import with_other_seeds  # noqa: PLC0415  (slow to load)
 
@@ -191,7 +193,7 @@ def _examine_others(run: Recording, query: Query, count: int) -> tuple[list[Summ
     return summaries, [wording.on_skipped_seeds(errors)] if errors else []
 
 
-def _decided(source: Source, own: Summary, others: Sequence[Summary]) -> Summary:
+def _decided(source: Source, own: RunAnomalies, others: Sequence[RunAnomalies]) -> RunAnomalies:
     work = {subject.label: source.replicate_with([subject]) for subject in source.subjects}
 
     def decide(first: dict[Label, Findings], *rest: dict[Label, Findings]) -> dict[Label, Findings]:

@@ -47,7 +47,7 @@ from foundation_lab.units.formatting import first_few
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterator, Sequence
 
-    from foundation_lab.experiments.explain.history import Turn
+    from foundation_lab.experiments.explain.history import AgentTurn
     from foundation_lab.recording.source_model import Repeatable
 
 _MOST_EVENTS: Final = 100_000
@@ -289,7 +289,7 @@ def _agents_to_watch(run: Recording, problem: Problem) -> set[str] | None:
     return agents_around(problem, turns, _last_faults(turns), _MOST_AGENTS)
 
 
-def _last_faults(turns: Sequence[Turn]) -> list[int]:
+def _last_faults(turns: Sequence[AgentTurn]) -> list[int]:
     firsts = (turn.entries[0] for turn in turns)
     return [int(each.place) for each in firsts if each.act is Act.FAULT][-_MOST_FAULTS:]
 

@@ -27,8 +27,8 @@ if TYPE_CHECKING:
     from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
 
     from foundation_lab.experiments.explain.copies import Path
-    from foundation_lab.experiments.explain.history import Entry, Turn
-    from foundation_lab.experiments.explain.state import Change
+    from foundation_lab.experiments.explain.history import AgentTurn, HistoryEntry
+    from foundation_lab.experiments.explain.state import StateEdit
     from foundation_lab.telemetry.record import Record
 
 Mentions = dict["Hashable", list[Any]]
@@ -49,12 +49,12 @@ _MOST_POSITIONS: Final = 3
 class Write:
     """A value that a turn stored at a place, and the turn in which it was replaced or lost."""
 
-    turn: Turn
+    turn: AgentTurn
     path: Path
     value: Any
-    end: Turn | None = None
+    end: AgentTurn | None = None
 
-    def is_held_at(self, turn: Turn) -> bool:
+    def is_held_at(self, turn: AgentTurn) -> bool:
         """Return whether the value was there when a turn began."""
         has_ended = self.end is not None and self.end.number < turn.number
         return self.turn.number < turn.number and not has_ended
@@ -74,7 +74,7 @@ class Contents:
     """
 
     def __init__(
-        self, turns: Sequence[Turn], bodies: Mapping[tuple[str, str], Any], keys: Sequence[Any]
+        self, turns: Sequence[AgentTurn], bodies: Mapping[tuple[str, str], Any], keys: Sequence[Any]
     ) -> None:
         self.agents = {turn.agent for turn in turns}
         self.writes: dict[Any, list[Write]] = defaultdict(list)
@@ -90,7 +90,7 @@ class Contents:
                 for change in entry.changes:
                     self._note(turn, change)
 
-    def mentions_of(self, entry: Entry) -> Mentions:
+    def mentions_of(self, entry: HistoryEntry) -> Mentions:
         """Return the values in the message or the event of an entry."""
         record = entry.sent or entry.record
         if record is None:
@@ -99,7 +99,7 @@ class Contents:
             self._of_record[record.sequence] = self._read(record, entry)
         return self._of_record[record.sequence]
 
-    def values_of(self, *entries: Entry) -> set[Any]:
+    def values_of(self, *entries: HistoryEntry) -> set[Any]:
         """Return the same without their slots."""
         return set().union(*(e for entry in entries for e in self.mentions_of(entry).values()))
 
@@ -155,7 +155,7 @@ class Contents:
         """Return the slot and the key of the entry that a place is in, unless it is a variable."""
         return next((each for each in self.keys_in(path) if self.is_data(each[1])), None)
 
-    def _note(self, turn: Turn, change: Change) -> None:
+    def _note(self, turn: AgentTurn, change: StateEdit) -> None:
         before = dict.fromkeys(self.values_in(change.path, change.before))
         after = dict.fromkeys(self.values_in(change.path, change.after))
         for path, value in (each for each in before if each not in after):
@@ -169,7 +169,7 @@ class Contents:
             held[path] = Write(turn, path, value)
             self.writes[value].append(held[path])
 
-    def _read(self, record: Record, entry: Entry) -> Mentions:
+    def _read(self, record: Record, entry: HistoryEntry) -> Mentions:
         if record.name == SENT:
             body = self._bodies.get(key_of(record), ABSENT)
             return _mentions_in(_recorded_body(record) if body is ABSENT else body, record["type"])

@@ -86,7 +86,7 @@ class Opaque:
         return type(self).__name__, self._content
 
 
-class Snapshot:
+class ChangeDetector:
     """Notices whether any of some containers has changed, at the speed of C.
 
     It compares their members by identity, which runs no code of theirs. A member that is replaced
@@ -143,7 +143,7 @@ class Copy:
         self.value = self._copy(source, path)
         self.snapshot = None
         if self._containers or self._probes:
-            self.snapshot = Snapshot(self._containers, self._probes)
+            self.snapshot = ChangeDetector(self._containers, self._probes)
 
     def _copy(self, value: Any, path: Path) -> Any:
         kind: type = type(value)

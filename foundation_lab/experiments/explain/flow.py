@@ -21,9 +21,9 @@ if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
     from foundation_lab.experiments.explain.contents import Contents, Write
-    from foundation_lab.experiments.explain.history import Turn
+    from foundation_lab.experiments.explain.history import AgentTurn
     from foundation_lab.experiments.explain.links import Links
-    from foundation_lab.experiments.explain.subject import Subject
+    from foundation_lab.experiments.explain.subject import Relevance
     from foundation_lab.telemetry.record import Record
 
 _MOST_STEPS: Final = 500
@@ -46,9 +46,9 @@ class Flow:
     def __init__(
         self,
         value: Any,
-        reader: Turn,
+        reader: AgentTurn,
         events: Sequence[Record],
-        known: tuple[Links, Contents, Subject],
+        known: tuple[Links, Contents, Relevance],
     ) -> None:
         self.writes: list[Write] = []
         self._value = value
@@ -68,13 +68,13 @@ class Flow:
             return False
         return not other._entry_keys().isdisjoint({self._value, self._value - 1})
 
-    def way(self) -> list[Turn]:
+    def way(self) -> list[AgentTurn]:
         """Return the turns that passed the value on, the first write and the origin first."""
         turns = sorted(self._way, key=lambda each: each.number)
         first_write = sorted((each.turn for each in self.writes), key=lambda each: each.number)[:1]
         return [*first_write, *turns[:_SHOWN_STEPS], *reversed(turns[-_SHOWN_STEPS:])]
 
-    def copies(self, readers: Sequence[Turn]) -> Iterator[Turn]:
+    def copies(self, readers: Sequence[AgentTurn]) -> Iterator[AgentTurn]:
         """Yield where each agent first stored, missed or ignored the value, and where it lost it.
 
         That a newer value replaced it matters only if one of the `readers` there came later.
@@ -112,7 +112,7 @@ class Flow:
                 told.add((turn.agent, turn.act))
                 yield turn
 
-    def _sources(self, turn: Turn) -> Iterator[Turn]:
+    def _sources(self, turn: AgentTurn) -> Iterator[AgentTurn]:
         """Yield the turns from which a turn can have the value."""
         writes = self._contents.writes.get(self._value, ())
         held = [each for each in writes if each.turn.agent == turn.agent and each.is_held_at(turn)]
@@ -137,7 +137,7 @@ class Flow:
         elif message is not None:
             yield message
 
-    def _surest(self, held: Sequence[Write], turn: Turn) -> Write | None:
+    def _surest(self, held: Sequence[Write], turn: AgentTurn) -> Write | None:
         """Return the write of an entry whose key the turn has, or any of a rare value."""
         contents = self._contents
         in_hand = contents.values_of(*(e for e in turn.entries if e.act is not Act.UNSHOWN))
@@ -172,7 +172,7 @@ class Flow:
         is_variable = self._contents.entry_of(write.path) is None
         return is_variable or self._surest([write], write.turn) is not None
 
-    def _message_for(self, turn: Turn) -> Turn | None:
+    def _message_for(self, turn: AgentTurn) -> AgentTurn | None:
         """Return the turn that received the value, if the agent may have it in a local variable."""
         steps = list(islice(self._links.steps_back_from(turn), _MOST_ROUNDS))
         if steps[1:] and steps[-1].has_operation:
@@ -184,10 +184,10 @@ class Flow:
                 return answer
         return None
 
-    def _last_message_before(self, turn: Turn) -> Turn | None:
+    def _last_message_before(self, turn: AgentTurn) -> AgentTurn | None:
         earlier = (e for e in reversed(self._links.turns[: turn.number]) if e.agent == turn.agent)
         return next((e for e in earlier if e.act is Act.RECEIVES and self._is_in(e)), None)
 
-    def _is_in(self, turn: Turn) -> bool:
+    def _is_in(self, turn: AgentTurn) -> bool:
         first = turn.entries[0]
         return first.sent is not None and self._value in self._contents.values_of(first)

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from collections.abc import Collection, Sequence
 
     from foundation_lab.experiments.explain.fates import Fate
-    from foundation_lab.experiments.explain.state import Change
+    from foundation_lab.experiments.explain.state import StateEdit
     from foundation_lab.recording.events import Events
     from foundation_lab.telemetry.record import Record
 
@@ -45,13 +45,13 @@ class Act(StrEnum):
     """An event that only links a cause to its effect, such as the sending of a message."""
 
 
-class Seen(NamedTuple):
+class ChangesSeen(NamedTuple):
     """The changes that an agent had made before the event with the number `sequence`."""
 
     sequence: int
     time: float
     agent: str
-    changes: Sequence[Change]
+    changes: Sequence[StateEdit]
 
 
 class Observed(NamedTuple):
@@ -64,12 +64,12 @@ class Observed(NamedTuple):
             beginnings, and lacks those that JSON cannot express, and the fields of a named tuple.
     """
 
-    changes: list[Seen]
+    changes: list[ChangesSeen]
     agents: dict[int, str]
     bodies: dict[tuple[str, str], Any]
 
 
-class Entry(NamedTuple):
+class HistoryEntry(NamedTuple):
     """One act. Its `place` orders it among the sequence numbers of the events.
 
     The `record` of a message is its arrival or its loss, and `sent` has its body. A message
@@ -82,17 +82,17 @@ class Entry(NamedTuple):
     act: Act
     record: Record | None = None
     sent: Record | None = None
-    changes: Sequence[Change] = ()
+    changes: Sequence[StateEdit] = ()
     is_waiting: bool = False
 
 
 @dataclass(eq=False)
-class Turn:
+class AgentTurn:
     """The entries of one turn. Turns are numbered in the order in which they begin."""
 
     number: int
     agent: str
-    entries: list[Entry] = field(default_factory=list)
+    entries: list[HistoryEntry] = field(default_factory=list)
 
     @property
     def act(self) -> Act:
@@ -110,14 +110,14 @@ class Turn:
         return any(each.record and is_of_operation(each.record) for each in self.entries)
 
     @property
-    def shown(self) -> list[Entry]:
+    def shown(self) -> list[HistoryEntry]:
         """The entries that become rows."""
         return [each for each in self.entries if each.act is not Act.UNSHOWN]
 
 
 def turns_of(
     run: Events, period: range, observed: Observed, violating: Collection[int]
-) -> list[Turn]:
+) -> list[AgentTurn]:
     """Return the turns in a period, and those of earlier faults, actions and `violating` events."""
     events = list(records(run, since=period.start, before=period.stop))
     if period.start:
@@ -137,7 +137,7 @@ def turns_of(
             for each in events
             if not _is_action(each) and (each.sequence in violating or not is_fate(each))
         ),
-        *(Entry(e.sequence, e.time, "", Act.ACTION, e) for e in events if _is_action(e)),
+        *(HistoryEntry(e.sequence, e.time, "", Act.ACTION, e) for e in events if _is_action(e)),
     ]
     return _grouped(sorted(entries, key=attrgetter("place")))
 
@@ -151,19 +151,23 @@ def _is_action(record: Record) -> bool:
     return isinstance(record.event, action.Taken)
 
 
-def _of_change(seen: Seen) -> Entry:
-    return Entry(seen.sequence - 0.5, seen.time, seen.agent, Act.CHANGES, changes=seen.changes)
+def _of_change(seen: ChangesSeen) -> HistoryEntry:
+    return HistoryEntry(
+        seen.sequence - 0.5, seen.time, seen.agent, Act.CHANGES, changes=seen.changes
+    )
 
 
-def _of_fate(fate: Fate) -> Entry:
+def _of_fate(fate: Fate) -> HistoryEntry:
     act = Act.RECEIVES
     if isinstance(fate.record.event, coordination.MessageDropped):
         act = Act.MISSES
     record = fate.record
-    return Entry(fate.place, fate.time, record["to"], act, record, fate.sent, (), fate.is_waiting)
+    return HistoryEntry(
+        fate.place, fate.time, record["to"], act, record, fate.sent, (), fate.is_waiting
+    )
 
 
-def _of_event(record: Record, observed: Observed, *, is_shown: bool) -> Entry:
+def _of_event(record: Record, observed: Observed, *, is_shown: bool) -> HistoryEntry:
     event, act = record.event, Act.UNSHOWN
     name = observed.agents.get(record.sequence, record.process)
     if isinstance(event, fault.Injected):
@@ -184,12 +188,12 @@ def _of_event(record: Record, observed: Observed, *, is_shown: bool) -> Entry:
         name = record.get("agent_id") or record.get("service") or record.get("service_id") or name
     if act is Act.UNSHOWN and (is_shown or record.get("service_id")):  # as of a queue or a backend
         act = Act.EMITS
-    return Entry(record.sequence, record.time, name, act, record)
+    return HistoryEntry(record.sequence, record.time, name, act, record)
 
 
-def _grouped(entries: Sequence[Entry]) -> list[Turn]:
-    turns: list[Turn] = []
-    latest: dict[str, Turn] = {}
+def _grouped(entries: Sequence[HistoryEntry]) -> list[AgentTurn]:
+    turns: list[AgentTurn] = []
+    latest: dict[str, AgentTurn] = {}
     for entry in entries:
         turn = latest.get(entry.agent)
         is_apart = entry.act in {Act.MISSES, Act.FAULT, Act.ACTION}
@@ -199,7 +203,7 @@ def _grouped(entries: Sequence[Entry]) -> list[Turn]:
             turn.entries[-1] = entry._replace(changes=last.changes)  # type: ignore[union-attr]
             continue
         if turn is None or last is None or is_apart or entry.act in {Act.RECEIVES, Act.RESTARTS}:
-            turn = Turn(len(turns), entry.agent)
+            turn = AgentTurn(len(turns), entry.agent)
             turns.append(turn)
         if not is_apart:
             latest[entry.agent] = turn

@@ -10,7 +10,7 @@ from foundation_lab.experiments.explain.history import Act
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
-    from foundation_lab.experiments.explain.history import Turn
+    from foundation_lab.experiments.explain.history import AgentTurn
     from foundation_lab.telemetry.record import Record
 
 
@@ -24,11 +24,11 @@ class Links:
         effects: The turns that receive or miss the messages of a turn.
     """
 
-    def __init__(self, turns: Sequence[Turn]) -> None:
+    def __init__(self, turns: Sequence[AgentTurn]) -> None:
         self.turns = turns
         self.records: dict[int, Record] = {}
-        self.of_event: dict[int, Turn] = {}
-        self.effects: dict[Turn, list[Turn]] = defaultdict(list)
+        self.of_event: dict[int, AgentTurn] = {}
+        self.effects: dict[AgentTurn, list[AgentTurn]] = defaultdict(list)
         for turn in turns:
             for entry in turn.entries:
                 if entry.record is not None:
@@ -37,18 +37,18 @@ class Links:
             if sender := self.sender_of(turn):
                 self.effects[sender].append(turn)
 
-    def sender_of(self, turn: Turn) -> Turn | None:
+    def sender_of(self, turn: AgentTurn) -> AgentTurn | None:
         """Return the turn that sent the message which a turn receives or misses."""
         sent = turn.entries[0].sent
         return None if sent is None else self.of_event.get(sent.sequence)
 
-    def asker_of(self, turn: Turn) -> Turn | None:
+    def asker_of(self, turn: AgentTurn) -> AgentTurn | None:
         """Return the agent's earlier turn whose message is answered by that of a turn."""
         answerer = self.sender_of(turn)
         asker = answerer and self.sender_of(answerer)
         return asker if asker and asker.agent == turn.agent else None
 
-    def answers_up_to(self, turn: Turn) -> list[Turn]:
+    def answers_up_to(self, turn: AgentTurn) -> list[AgentTurn]:
         """Return the turns that received answers to the same question, as in a quorum, so far.
 
         The turn itself is the last of them, if it receives any message.
@@ -61,7 +61,7 @@ class Links:
         own = [each for each in answers if each.agent == turn.agent and each.act is Act.RECEIVES]
         return sorted((e for e in own if e.number <= turn.number), key=lambda each: each.number)
 
-    def recorded_causes(self, turn: Turn) -> Iterator[Turn]:
+    def recorded_causes(self, turn: AgentTurn) -> Iterator[AgentTurn]:
         """Yield the other turns that its events name as causes, such as the last of a process."""
         for entry in turn.entries:
             if entry.record and not entry.sent and entry.record.cause in self.of_event:
@@ -69,9 +69,9 @@ class Links:
                 if cause is not turn:
                     yield cause
 
-    def steps_back_from(self, turn: Turn) -> Iterator[Turn]:
+    def steps_back_from(self, turn: AgentTurn) -> Iterator[AgentTurn]:
         """Yield a turn and the earlier ones of its activity, such as each round of an operation."""
-        step: Turn | None = turn
+        step: AgentTurn | None = turn
         while step is not None:
             yield step
             if step is not turn and step.has_operation:

@@ -42,7 +42,7 @@ _COLUMNS: Final[dict[str, Any]] = {
 }
 
 
-class Operation(NamedTuple):
+class OperationRow(NamedTuple):
     """A row of `Explanation.operations`, and the sequence numbers of its events."""
 
     client: str
@@ -58,7 +58,7 @@ class Operation(NamedTuple):
     returned: int = 0
 
     @classmethod
-    def of(cls, record: Record, shown: Callable[[str], str] = str) -> Operation:
+    def of(cls, record: Record, shown: Callable[[str], str] = str) -> OperationRow:
         """Return what one event says about an operation, with its values as they are `shown`."""
         key, argument, result = (
             text and shown(text) for text in map(record.get, ("key", "argument", "result"))
@@ -85,8 +85,8 @@ class Conflict(NamedTuple):
     `earlier` counts the operations on that key which began before all of them.
     """
 
-    operations: Sequence[Operation]
-    culprit: Operation
+    operations: Sequence[OperationRow]
+    culprit: OperationRow
     earlier: int
 
     @property
@@ -156,10 +156,10 @@ def conflict_of(run: Events, problem: Problem, redacted: Callable[[str], str]) -
     def shown(text: str) -> str:
         return printable(redacted(text))
 
-    found: dict[str, Operation] = {}
+    found: dict[str, OperationRow] = {}
     for at in sorted({*numbers, *_of_sources(run, last, numbers)}):
         record = next(records(run, since=at, before=at + 1))
-        number, now = record["operation_id"], Operation.of(record, shown)
+        number, now = record["operation_id"], OperationRow.of(record, shown)
         if isinstance(record.event, Invoked):
             found[number] = now._replace(start=record.time, invoked=record.sequence)
         elif isinstance(record.event, Returned) and number in found:
@@ -202,6 +202,6 @@ def _of_sources(run: Events, violated: Record, conflict: Sequence[int]) -> list[
     return [*invoked.filter(is_source)["sequence"], *returned.filter(is_source)["sequence"]]
 
 
-def frame_of(operations: Iterable[Operation]) -> pl.DataFrame:
+def frame_of(operations: Iterable[OperationRow]) -> pl.DataFrame:
     """Return `Explanation.operations`."""
     return pl.DataFrame([each[: len(_COLUMNS)] for each in operations], _COLUMNS, orient="row")

@@ -10,9 +10,9 @@ from msgspec.structs import replace
 
 from foundation_lab.errors import SimulationFailed, ignoring_warnings
 from foundation_lab.experiments.explain.copies import Copy
-from foundation_lab.experiments.explain.history import CHANGE_OF_LIFE, Observed, Seen
+from foundation_lab.experiments.explain.history import CHANGE_OF_LIFE, ChangesSeen, Observed
 from foundation_lab.experiments.explain.problem import problems_in
-from foundation_lab.experiments.explain.state import State
+from foundation_lab.experiments.explain.state import AgentView
 from foundation_lab.experiments.harness.rerun_progress import RerunProgress
 from foundation_lab.experiments.harness.shrinking import Shrunk, without_spare_faults
 from foundation_lab.faults.injection import groups_of
@@ -71,7 +71,7 @@ class Watcher:
     ) -> None:
         self.observed = Observed([], {}, {})
         self.faults: dict[object, Injected] = {}
-        self.states: dict[str, State] = {}
+        self.states: dict[str, AgentView] = {}
         self.has_missed_faults = False
         self._period, self._names, self._added, self._keys = period, names, added, keys
         self._counts: Counter[str] = Counter()
@@ -134,7 +134,7 @@ class Watcher:
     def _watch(self, agent: Participant) -> None:
         is_wanted = self._names is None or agent.name in self._names
         if is_wanted and agent.name not in self.states:
-            self.states[agent.name] = State(agent, self._keys)
+            self.states[agent.name] = AgentView(agent, self._keys)
 
     def _look_at(self, sim: Simulation, names: Sequence[str], sequence: int) -> None:
         if sequence not in self._period:
@@ -145,7 +145,7 @@ class Watcher:
             # A time stamp changes with every heartbeat, and the row has the time anyway.
             changes = [each for each in changes if not _is_time_stamp(each.after, sim.now)]
             if changes and not is_first_look:
-                self.observed.changes.append(Seen(sequence, sim.now, name, changes))
+                self.observed.changes.append(ChangesSeen(sequence, sim.now, name, changes))
 
     def _note_fault(self, sim: Simulation, record: Record) -> None:
         injection = sim.faults.active[record["fault_id"]]

@@ -40,7 +40,7 @@ if TYPE_CHECKING:
     from foundation_lab.documents.blocks import Block, Context
     from foundation_lab.experiments.explain.operations import Conflict
     from foundation_lab.experiments.explain.problem import Problem
-    from foundation_lab.experiments.explain.wording import Line
+    from foundation_lab.experiments.explain.wording import StoryLine
     from foundation_lab.experiments.harness.shrinking import Shrunk
     from foundation_lab.faults import Fault
     from foundation_lab.recording.manifest.schema import Facts
@@ -75,8 +75,8 @@ class Explanation(Result):
     _context: Context
     _problem: Problem | None = None
     _others: Sequence[str] = ()
-    _lines: Sequence[Line] = ()
-    _all_lines: Callable[[], Sequence[Line]] = tuple
+    _lines: Sequence[StoryLine] = ()
+    _all_lines: Callable[[], Sequence[StoryLine]] = tuple
     _needed: Shrunk | None = None
     _fault_count: int = 0
     _doubts: Sequence[str] = ()
@@ -309,7 +309,7 @@ def _names_of(faults: Sequence[Fault], labels: Mapping[str, str]) -> list[str]:
     return names
 
 
-def _frame_of(lines: Sequence[Line]) -> pl.DataFrame:
+def _frame_of(lines: Sequence[StoryLine]) -> pl.DataFrame:
     rows = [[getattr(line, name) for name in _COLUMNS] for line in lines]
     return pl.DataFrame(rows, _COLUMNS, orient="row")
 

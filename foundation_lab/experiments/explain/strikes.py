@@ -12,7 +12,7 @@ from foundation_lab.telemetry.events import fault as fault_events
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterator
 
-    from foundation_lab.experiments.explain.history import Turn
+    from foundation_lab.experiments.explain.history import AgentTurn
     from foundation_lab.experiments.explain.links import Links
     from foundation_lab.telemetry.record import Record
 
@@ -25,7 +25,7 @@ _REASONS: Final = {
 """The reason that a message's loss records, for each kind of fault."""
 
 
-def struck_by(fault: Record, links: Links, agents: Collection[str]) -> Iterator[Turn]:
+def struck_by(fault: Record, links: Links, agents: Collection[str]) -> Iterator[AgentTurn]:
     """Yield the turns that a fault struck, given the event of its beginning."""
     own = [each for each in links.records.values() if each.get("fault_id") == fault["fault_id"]]
     end = next((each.time for each in own if isinstance(each.event, fault_events.Cleared)), inf)

@@ -14,14 +14,14 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from foundation_lab.experiments.explain.contents import mentions_of_event
 from foundation_lab.experiments.explain.history import Act, is_of_operation
-from foundation_lab.experiments.explain.state import ABSENT, Change
+from foundation_lab.experiments.explain.state import ABSENT, StateEdit
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Hashable, Iterable, Iterator, Sequence
 
     from foundation_lab.experiments.explain.contents import Contents, Write
     from foundation_lab.experiments.explain.copies import Path
-    from foundation_lab.experiments.explain.history import Entry, Turn
+    from foundation_lab.experiments.explain.history import AgentTurn, HistoryEntry
     from foundation_lab.experiments.explain.links import Links
     from foundation_lab.telemetry.record import Record
 
@@ -48,7 +48,7 @@ class _Key(NamedTuple):
     fields: set[Hashable]
 
 
-class Subject:
+class Relevance:
     """What the violating `events` are about. Without any key, everything may concern them.
 
     Attributes:
@@ -102,7 +102,7 @@ class Subject:
                     return False
         return verdict
 
-    def concerns(self, entry: Entry) -> bool | None:
+    def concerns(self, entry: HistoryEntry) -> bool | None:
         """Return whether a message or an event is about the keys, or `None` if it names no key."""
         mentions = self._contents.mentions_of(entry)
         values = self._contents.values_of(entry)
@@ -119,7 +119,7 @@ class Subject:
             return False
         return None
 
-    def concerns_message(self, turn: Turn) -> bool | None:
+    def concerns_message(self, turn: AgentTurn) -> bool | None:
         """Return the same of a turn's message. An answer is about what its question was about."""
         verdict = self.concerns(turn.entries[0])
         answerer = self._links.sender_of(turn)
@@ -127,7 +127,7 @@ class Subject:
             return self.concerns(answerer.entries[0])
         return verdict
 
-    def is_unrelated(self, turn: Turn) -> bool:
+    def is_unrelated(self, turn: AgentTurn) -> bool:
         """Return whether a turn deals with other keys, and with none of the violation's."""
         verdicts = {self.concerns(each) for each in turn.entries if each.act is Act.EMITS}
         if turn.entries[0].sent is not None:
@@ -140,7 +140,7 @@ class Subject:
             verdicts.update(map(self._concerns_change, changes))
         return False in verdicts and True not in verdicts
 
-    def narrowed(self, turn: Turn, violating: Collection[int]) -> Turn:
+    def narrowed(self, turn: AgentTurn, violating: Collection[int]) -> AgentTurn:
         """Return a turn without what it does about other keys, or for other operations."""
         entries = []
         for entry in turn.entries:
@@ -160,13 +160,13 @@ class Subject:
             del entries[0]
         return replace(turn, entries=entries)
 
-    def _concerns_change(self, change: Change) -> bool | None:
+    def _concerns_change(self, change: StateEdit) -> bool | None:
         for value in (change.before, change.after):
             if any(each in self.values for _, each in self._contents.values_in((), value)):
                 return True
         return self.concerns_place(change.path)
 
-    def related(self, change: Change) -> Iterator[Change]:
+    def related(self, change: StateEdit) -> Iterator[StateEdit]:
         """Yield a change unless it is under another key, and of a whole container its entries."""
         if self._concerns_change(change) is False:
             return
@@ -178,7 +178,7 @@ class Subject:
             return
         for key, member in members.items():
             values = (member, ABSENT) if is_gone else (ABSENT, member)
-            if self._concerns_change(part := Change((*change.path, key), *values)):
+            if self._concerns_change(part := StateEdit((*change.path, key), *values)):
                 yield part
 
     def _has_other_keys(self, path: Path, members: Iterable[Any]) -> bool:
@@ -186,7 +186,7 @@ class Subject:
 
     # -- Finding the keys --------------------------------------------------------------------------
 
-    def _slots_of(self, turn: Turn) -> dict[Hashable, set[Any]]:
+    def _slots_of(self, turn: AgentTurn) -> dict[Hashable, set[Any]]:
         slots: dict[Hashable, set[Any]] = defaultdict(set)
         answerer = self._links.asker_of(turn) and self._links.sender_of(turn)
         question = answerer.entries[:1] if answerer else []  # the answer rarely repeats its key

@@ -12,9 +12,9 @@ from pydantic_core import from_json
 
 from foundation_lab.analytics.waterfalls.fault_rows import Strike
 from foundation_lab.experiments.explain.fates import key_of
-from foundation_lab.experiments.explain.history import Act, Entry
-from foundation_lab.experiments.explain.operations import Operation
-from foundation_lab.experiments.explain.state import ABSENT, Change
+from foundation_lab.experiments.explain.history import Act, HistoryEntry
+from foundation_lab.experiments.explain.operations import OperationRow
+from foundation_lab.experiments.explain.state import ABSENT, StateEdit
 from foundation_lab.experiments.harness.arguments import inner_name, noted, secrets_in
 from foundation_lab.recording.texts.possible_results import possible_text
 from foundation_lab.telemetry.event import NAMESPACE
@@ -25,7 +25,7 @@ from foundation_lab.units.formatting import first_few, printable
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Mapping, Sequence
 
-    from foundation_lab.experiments.explain.history import Turn
+    from foundation_lab.experiments.explain.history import AgentTurn
     from foundation_lab.experiments.explain.problem import Problem
     from foundation_lab.telemetry.record import Record
 
@@ -37,7 +37,7 @@ _MOST_FIELDS: Final = 12
 """A row counts any further changes, and fields of an event or a message."""
 
 
-class Line(NamedTuple):
+class StoryLine(NamedTuple):
     """A row of `Explanation.frame`, which describes most fields.
 
     Attributes:
@@ -79,7 +79,7 @@ class Line(NamedTuple):
             return [name for group in self.fault.groups for name in group]
         return list(filter(None, [self.agent, self.sender, self.receiver]))
 
-    def labelled(self, labels: Mapping[str, str]) -> Line:
+    def labelled(self, labels: Mapping[str, str]) -> StoryLine:
         """Return it as a table shows it, with the `labels` of long names."""
         if self.fault is not None:
             return self._replace(agent=self.fault.place(labels))
@@ -91,14 +91,14 @@ class Line(NamedTuple):
 
 
 def lines_of(
-    chosen: Sequence[Turn],
+    chosen: Sequence[AgentTurn],
     *,
-    history: Sequence[Turn],
+    history: Sequence[AgentTurn],
     problem: Problem,
     bodies: Mapping[tuple[str, str], Any],
     lengths: Mapping[str, float],
     redacted: Callable[[str], str],
-) -> list[Line]:
+) -> list[StoryLine]:
     """Return the rows of some turns.
 
     Args:
@@ -124,14 +124,16 @@ def lines_of(
     return [line._replace(text=texts[line.text]) for line in lines]
 
 
-def _last_line(problem: Problem, lines: Sequence[Line]) -> Line:
+def _last_line(problem: Problem, lines: Sequence[StoryLine]) -> StoryLine:
     if problem.kind == "exception":  # a recording does not say who raised it
-        return Line(problem.time, "", None, "exception", problem.text)
+        return StoryLine(problem.time, "", None, "exception", problem.text)
     culprits = [line.agent for line in lines if line.is_culprit] or [""]
-    return Line(problem.time, culprits[-1], None, "violation", problem.rule)
+    return StoryLine(problem.time, culprits[-1], None, "violation", problem.rule)
 
 
-def _early_sendings(entries: Iterable[Entry], lengths: Mapping[str, float]) -> Iterable[Entry]:
+def _early_sendings(
+    entries: Iterable[HistoryEntry], lengths: Mapping[str, float]
+) -> Iterable[HistoryEntry]:
     """Return the sending of each message that would mislead if it seemed to be sent just now.
 
     It was overtaken, or delayed by a fault that is over, or its sender has crashed or been paused
@@ -142,7 +144,7 @@ def _early_sendings(entries: Iterable[Entry], lengths: Mapping[str, float]) -> I
     changes: dict[str, float] = {}
     delays: list[Strike] = []
     newest: dict[str, float] = {}  # when the newest message that each agent has got was sent
-    sendings: dict[int, Entry] = {}
+    sendings: dict[int, HistoryEntry] = {}
     for entry in entries:
         kind = entry.record["kind"] if entry.record and entry.act is Act.FAULT else None
         if entry.act is Act.CRASHES or kind == "pause":
@@ -166,12 +168,12 @@ def _early_sendings(entries: Iterable[Entry], lengths: Mapping[str, float]) -> I
             if sent["type"] == "reply":
                 is_overtaken = changes.get(sent["from"], -1) > sent.sequence
         if has_halted or was_delayed or is_overtaken:
-            sending = Entry(sent.sequence, sent.time, sent["from"], Act.SENDS, sent, sent)
+            sending = HistoryEntry(sent.sequence, sent.time, sent["from"], Act.SENDS, sent, sent)
             sendings[sent.sequence] = sending
     return sendings.values()
 
 
-def _with_joined_changes(entries: Iterable[Entry]) -> Iterable[Entry]:
+def _with_joined_changes(entries: Iterable[HistoryEntry]) -> Iterable[HistoryEntry]:
     """Make one entry of the changes that an agent made between its sending of several messages."""
     for (_, _, act), group in groupby(entries, lambda each: (each.time, each.agent, each.act)):
         first, *others = group
@@ -182,12 +184,12 @@ def _with_joined_changes(entries: Iterable[Entry]) -> Iterable[Entry]:
 
 
 def _line(
-    entry: Entry,
+    entry: HistoryEntry,
     values: _Values,
     lengths: Mapping[str, float],
     written: Mapping[tuple[str, Any], float],
-) -> Line:
-    line, record = Line(entry.time, entry.agent, entry.act, entry.act.value), entry.record
+) -> StoryLine:
+    line, record = StoryLine(entry.time, entry.agent, entry.act, entry.act.value), entry.record
     if record is None:
         return line._replace(text=values.changes(entry.changes, "removed"))
     if entry.act is Act.CRASHES:
@@ -207,7 +209,7 @@ def _line(
     return _of_message(line, entry, record, values)
 
 
-def _of_event(line: Line, record: Record, values: _Values) -> Line:
+def _of_event(line: StoryLine, record: Record, values: _Values) -> StoryLine:
     if isinstance(record.event, OperationFields):
         return _of_operation(line, record)
     if line.act is Act.ACTION:
@@ -219,8 +221,8 @@ def _of_event(line: Line, record: Record, values: _Values) -> Line:
     return line._replace(event=name, text=values.fields(fields))
 
 
-def _of_operation(line: Line, record: Record) -> Line:
-    operation = Operation.of(record)
+def _of_operation(line: StoryLine, record: Record) -> StoryLine:
+    operation = OperationRow.of(record)
     line = line._replace(agent=operation.client)
     if isinstance(record.event, Violated):
         return line._replace(event=IMPOSSIBLE, text=possible_text(record["possible"]))
@@ -231,7 +233,7 @@ def _of_operation(line: Line, record: Record) -> Line:
     return line._replace(event=event, text=operation.words(with_key=True))
 
 
-def _of_message(line: Line, entry: Entry, record: Record, values: _Values) -> Line:
+def _of_message(line: StoryLine, entry: HistoryEntry, record: Record, values: _Values) -> StoryLine:
     if (sent := entry.sent) is not None:
         line = line._replace(text=values.body(sent), sent=sent.time, message=sent.sequence)
     line = line._replace(text=f"{record['type']} {line.text}".strip(), sender=record["from"])
@@ -244,7 +246,7 @@ def _of_message(line: Line, entry: Entry, record: Record, values: _Values) -> Li
 class _Values:
     """Shows values by the rule for a model's arguments, and remembers the secrets among them."""
 
-    def __init__(self, history: Sequence[Turn], bodies: Mapping[tuple[str, str], Any]) -> None:
+    def __init__(self, history: Sequence[AgentTurn], bodies: Mapping[tuple[str, str], Any]) -> None:
         self._bodies = bodies
         self._secrets: dict[str, str] = {}
         for entry in (entry for turn in history for entry in turn.entries):
@@ -255,12 +257,12 @@ class _Values:
         """Return a text without the known secrets, which it may show under a harmless name."""
         return without_known(text, self._secrets)
 
-    def changes(self, changes: Sequence[Change], verb: str) -> str:
+    def changes(self, changes: Sequence[StateEdit], verb: str) -> str:
         """Return the first few changes. The `verb` says what became of a value that is gone."""
         texts = [self._change(each, verb) for each in _variables_in_turn(changes)[:_MOST_CHANGES]]
         return first_few([*texts, *[""] * (len(changes) - len(texts))], _MOST_CHANGES)
 
-    def _change(self, change: Change, verb: str) -> str:
+    def _change(self, change: StateEdit, verb: str) -> str:
         keys = (self._key(change.path[:level], key) for level, key in enumerate(change.path))
         place, name = ".".join(keys), _name_of(change.path)
         if change.after is ABSENT:
@@ -320,7 +322,7 @@ class _Values:
         return text
 
 
-def _variables_in_turn(changes: Sequence[Change]) -> list[Change]:
+def _variables_in_turn(changes: Sequence[StateEdit]) -> list[StateEdit]:
     """Put each variable's first change first, so that a collection cannot crowd out the others."""
     counts: Counter[tuple[Any, ...]] = Counter()
     ranked = []

@@ -12,8 +12,8 @@ from foundation_lab._interface.suggestions import explains_options
 from foundation_lab.errors import ignoring_warnings
 from foundation_lab.experiments.fault_sweep.cells import (
     STANDARD,
-    Cell,
-    Timing,
+    FaultCell,
+    MeasuredTime,
     cells_of,
     clock_jumps_for,
     fitted,
@@ -36,8 +36,8 @@ from foundation_lab.experiments.fault_sweep.schedules.result import (
 )
 from foundation_lab.experiments.fault_sweep.schedules.search import ScheduleSearch
 from foundation_lab.experiments.fault_sweep.script import Name
-from foundation_lab.experiments.fault_sweep.search import DEFECT, TOLERATED, VERDICTS, Finding
-from foundation_lab.experiments.fault_sweep.session import Session
+from foundation_lab.experiments.fault_sweep.search import DEFECT, TOLERATED, VERDICTS, CellFinding
+from foundation_lab.experiments.fault_sweep.session import SweepSession
 from foundation_lab.experiments.harness.models.function import FunctionSource
 from foundation_lab.experiments.harness.models.parameters import changes_in
 from foundation_lab.experiments.harness.models.source import has_parameter_for_faults, with_faults
@@ -193,7 +193,9 @@ def fault_sweep(
         shared["measure"] = Name("measure")
     call = GateCall(argument_for_model(model), added, shared, timing)
     changes = () if source.function else changes_in(overrides)
-    session = Session(experiment, models, first, call, chosen, (at_most, at_least), each, changes)
+    session = SweepSession(
+        experiment, models, first, call, chosen, (at_most, at_least), each, changes
+    )
 
     singles = STANDARD if given is None else given
     if schedules is None:
@@ -223,13 +225,13 @@ def fault_sweep(
 
 
 def _bisected(
-    session: Session, cells: list[Cell], *, pairs: bool, pairs_any_fault: bool
+    session: SweepSession, cells: list[FaultCell], *, pairs: bool, pairs_any_fault: bool
 ) -> FaultSweep:
     """Search each cell, and then each pair of tolerated ones."""
     seeds = session.seeds
     pairable = [one for one in cells if pairs and (pairs_any_fault or isinstance(one.fault, Crash))]
     for_pairs = most_runs(pairs_of(pairable), seeds)
-    findings: list[Finding] = []
+    findings: list[CellFinding] = []
     with session.running(most_runs(cells, seeds) + for_pairs):
         _announce(session, cells)
         runner = session.calibrated_runner(reports_lost_work=True)
@@ -258,7 +260,7 @@ def _bisected(
 
 
 def _scheduled(
-    session: Session,
+    session: SweepSession,
     search: ScheduleSearch,
     clocks: Collection[str] | None,
     arguments: Mapping[str, object],
@@ -300,7 +302,7 @@ def _without_own_faults(source: Source) -> Source:
     return source if has_parameter_for_faults(source) else with_faults(source, (), faults=False)
 
 
-def _built(source: Source, variant: str | None, warm_up: Any) -> tuple[Simulation, Timing]:
+def _built(source: Source, variant: str | None, warm_up: Any) -> tuple[Simulation, MeasuredTime]:
     """Return the simulation, whose components are the targets, and the measured part of a run."""
     with ignoring_warnings():  # the runs repeat them
         sim = source.simulation(variant)
@@ -312,10 +314,10 @@ def _built(source: Source, variant: str | None, warm_up: Any) -> tuple[Simulatio
         raise ValueError(f"A fault sweep needs an end time after {since:g} s, as in until='2m'.")
     if sim.keep != "events":
         raise ValueError(f"A fault sweep needs events. Remove keep='aggregates' in {source.name}.")
-    return sim, Timing(since, until)
+    return sim, MeasuredTime(since, until)
 
 
-def _announce(session: Session, cells: Sequence[Cell]) -> None:
+def _announce(session: SweepSession, cells: Sequence[FaultCell]) -> None:
     """State the size of a long search. A broken cell takes about two bisections."""
     seeds = len(session.seeds)
     most = seeds * sum(1 + 2 * math.ceil(math.log2(len(one.durations))) for one in cells)
@@ -328,5 +330,5 @@ def _announce(session: Session, cells: Sequence[Cell]) -> None:
         print(printable(message), file=sys.stderr)  # noqa: T201
 
 
-def _gravity(finding: Finding) -> tuple[int, float]:
+def _gravity(finding: CellFinding) -> tuple[int, float]:
     return -VERDICTS.index(finding.verdict), finding.duration or 0

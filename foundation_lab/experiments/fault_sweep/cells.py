@@ -37,7 +37,7 @@ NOTHING_TO_STRIKE: Final = (
 )
 
 
-class Timing(NamedTuple):
+class MeasuredTime(NamedTuple):
     """The measured part of a run, from its start or the end of its warm-up.
 
     For a run of 120 s, a fault starts at 20 s and lasts up to 30 s. Recovery is judged from 90 s
@@ -85,7 +85,7 @@ class Timing(NamedTuple):
         return durations
 
 
-class Cell(NamedTuple):
+class FaultCell(NamedTuple):
     """One fault on one target, or on a pair of them.
 
     Attributes:
@@ -115,20 +115,20 @@ def cells_of(
     sim: Simulation,
     faults: Sequence[Fault],
     targets: Sequence[str] | None,
-    timing: Timing,
+    timing: MeasuredTime,
     durations: Sequence[float],
-) -> list[Cell]:
+) -> list[FaultCell]:
     """Return a cell for each fault and each target that supports it, or the one that it names."""
     cells = []
     for given in faults:
         fault = replace(given, service="", start=given.start or timing.start)
         length = own_length(given)
         tried = durations if length is None else [length]
-        cells += [Cell(fault, (name,), tried) for name in targets_of(sim, given, targets)]
+        cells += [FaultCell(fault, (name,), tried) for name in targets_of(sim, given, targets)]
     return cells
 
 
-def require_fit(cells: Sequence[Cell], timing: Timing) -> None:
+def require_fit(cells: Sequence[FaultCell], timing: MeasuredTime) -> None:
     """Raise `ValueError` unless there are cells, and each leaves time to recover."""
     if not cells:
         raise ValueError(NOTHING_TO_STRIKE)
@@ -142,7 +142,7 @@ def require_fit(cells: Sequence[Cell], timing: Timing) -> None:
             )
 
 
-def fitted(cells: Iterable[Cell], timing: Timing) -> Iterator[Cell]:
+def fitted(cells: Iterable[FaultCell], timing: MeasuredTime) -> Iterator[FaultCell]:
     """Yield the cells without the durations that `require_fit` refuses."""
     for cell in cells:
         room = timing.last_quarter - cell.fault.start
@@ -150,7 +150,7 @@ def fitted(cells: Iterable[Cell], timing: Timing) -> Iterator[Cell]:
             yield cell._replace(durations=durations)
 
 
-def clock_jumps_for(timing: Timing) -> list[Fault]:
+def clock_jumps_for(timing: MeasuredTime) -> list[Fault]:
     """Return jumps of a clock in both directions.
 
     One by the length of the run outlasts any lease that can expire within it. One by a tenth of
@@ -160,7 +160,7 @@ def clock_jumps_for(timing: Timing) -> list[Fault]:
     return [ClockSkew(offset=each) for each in (length, -length, length / 10, -length / 10)]
 
 
-def pairs_of(tolerated: Sequence[Cell]) -> list[Cell]:
+def pairs_of(tolerated: Sequence[FaultCell]) -> list[FaultCell]:
     """Return a cell for each two targets that tolerated the same fault."""
     return [
         first._replace(targets=first.targets + second.targets)

@@ -1,7 +1,7 @@
 """Judges one run of a fault sweep, with the rules of a gate and no others.
 
 Recovery is judged by the same limits. Each run carries an objective without bounds for every
-limited metric and every one of `Timing.periods`, so its outcome has the value in each period.
+limited metric and every one of `MeasuredTime.periods`, so its outcome has the value in each.
 """
 
 from __future__ import annotations

@@ -23,16 +23,16 @@ from foundation_lab.experiments.fault_sweep.cells import own_length, place_of
 from foundation_lab.experiments.fault_sweep.search import DEFECT, DOWN, MISSED, TOLERATED, UNDECIDED
 from foundation_lab.experiments.harness.context import marked_if_partial, named
 from foundation_lab.prose import plain
-from foundation_lab.units.clock import Clock
+from foundation_lab.units.clock import WallClock
 from foundation_lab.units.formatting import duration_text
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
     from foundation_lab.charts.drawing.chart import Chart
-    from foundation_lab.experiments.fault_sweep.cells import Timing
+    from foundation_lab.experiments.fault_sweep.cells import MeasuredTime
     from foundation_lab.experiments.fault_sweep.result import FaultSweep
-    from foundation_lab.experiments.fault_sweep.search import Finding
+    from foundation_lab.experiments.fault_sweep.search import CellFinding
     from foundation_lab.faults import Fault
 
 _SPANS: Final = {"name": pl.String, "state": pl.String, "start": pl.Float64, "duration": pl.Float64}
@@ -102,7 +102,11 @@ def bar_chart(found: FaultSweep) -> Chart:
 
 
 def timeline(
-    title: str, faults: Sequence[Fault], timing: Timing, finding: str, broken_at: float = math.inf
+    title: str,
+    faults: Sequence[Fault],
+    timing: MeasuredTime,
+    finding: str,
+    broken_at: float = math.inf,
 ) -> Chart:
     """Return the chart of `FaultSchedules.plot`, with a lane for each place that is struck."""
     if not faults:
@@ -116,7 +120,7 @@ def timeline(
     if math.isfinite(broken_at):
         end = max(end, broken_at)
     colours = dict.fromkeys(spans["state"], GREY) | colours_of(spans["state"])
-    time = Timeline(Clock(), (timing.since, end + _MARGIN * (end - timing.since)))
+    time = Timeline(WallClock(), (timing.since, end + _MARGIN * (end - timing.since)))
     chart = lanes(title, time, spans, colours, finding=plain(finding), incidents=False)
     if not math.isfinite(broken_at):
         return chart
@@ -126,7 +130,7 @@ def timeline(
     return replace(chart, guides=(*chart.guides, vertical_rule(at, RED), label))
 
 
-def _stretches(finding: Finding) -> Iterator[tuple[str, float, float]]:
+def _stretches(finding: CellFinding) -> Iterator[tuple[str, float, float]]:
     """Yield each verdict that some durations have, with the shortest and the longest of them."""
     thresholds = {DEFECT: finding.defect_at, DOWN: finding.stays_down_at, MISSED: finding.breaks_at}
 
@@ -139,7 +143,7 @@ def _stretches(finding: Finding) -> Iterator[tuple[str, float, float]]:
         yield verdict, durations[0], durations[-1]
 
 
-def _name(finding: Finding, found: FaultSweep) -> str:
+def _name(finding: CellFinding, found: FaultSweep) -> str:
     """Return a fault with its targets, and with its start if the user chose that."""
     fault, text = finding.cell.fault, wording.label_of(finding.cell)
     return text if fault.start == found._call.timing.start else f"{text} at {fault.start:g} s"

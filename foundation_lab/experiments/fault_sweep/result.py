@@ -21,10 +21,10 @@ if TYPE_CHECKING:
     from foundation_lab.charts.drawing.chart import Chart
     from foundation_lab.documents.blocks import Context
     from foundation_lab.documents.card import Card
-    from foundation_lab.experiments.fault_sweep.cells import Cell
+    from foundation_lab.experiments.fault_sweep.cells import FaultCell
     from foundation_lab.experiments.fault_sweep.regression import GateCall
     from foundation_lab.experiments.fault_sweep.runner import Models
-    from foundation_lab.experiments.fault_sweep.search import Finding
+    from foundation_lab.experiments.fault_sweep.search import CellFinding
     from foundation_lab.recording.recording import Recording
 
 _SCHEMA: Final = {
@@ -50,14 +50,14 @@ class FaultSweep(WithFindings):
     """
 
     name: str
-    _findings: Sequence[Finding]
+    _findings: Sequence[CellFinding]
     _models: Models
     _call: GateCall
     _: KW_ONLY
     seeds: Sequence[int]
     runs: int
     interrupted: bool
-    _undecided: Sequence[Cell]
+    _undecided: Sequence[FaultCell]
     _context: Context
     _cautions: Sequence[str]
 

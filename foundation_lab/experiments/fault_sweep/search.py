@@ -38,7 +38,7 @@ from foundation_lab.prose import Note
 
 if TYPE_CHECKING:
     from foundation_lab.analytics.verdicts.limits import Limit
-    from foundation_lab.experiments.fault_sweep.cells import Cell
+    from foundation_lab.experiments.fault_sweep.cells import FaultCell
     from foundation_lab.experiments.fault_sweep.criteria import Criteria
     from foundation_lab.experiments.fault_sweep.trial import Trial
     from foundation_lab.faults import Fault
@@ -60,7 +60,7 @@ class Probe(NamedTuple):
     is_doubled: bool = False
 
 
-class Finding(NamedTuple):
+class CellFinding(NamedTuple):
     """The result for one cell. The last four attributes describe the duration behind the verdict.
 
     Attributes:
@@ -74,7 +74,7 @@ class Finding(NamedTuple):
         probe, trial: A run that shows the verdict.
     """
 
-    cell: Cell
+    cell: FaultCell
     verdict: str
     breaks_at: float | None
     stays_down_at: float | None
@@ -112,16 +112,16 @@ _IMPROVING: Final = Note(
 )
 
 
-class Search:
+class CellSearch:
     """The search for one cell."""
 
-    def __init__(self, cell: Cell, seeds: Sequence[int], criteria: Criteria) -> None:
+    def __init__(self, cell: FaultCell, seeds: Sequence[int], criteria: Criteria) -> None:
         self._cell, self._seeds, self._criteria = cell, list(seeds), criteria
         self._trials: dict[tuple[float, int, bool], Trial] = {}
         self._suspect = seeds[0]
         self._is_unconfirmed = False
 
-    def steps(self) -> Steps[Finding]:
+    def steps(self) -> Steps[CellFinding]:
         """Yield the runs to make, and return the finding."""
         durations = self._cell.durations
         broken = yield from self._breaks(durations[-1], self._seeds)
@@ -261,14 +261,14 @@ class Search:
         if verdict == DOWN and all(trial.keeps_improving(limit) for trial, limit in longer):
             yield _IMPROVING
 
-    def _finding(self, verdict: str, at: float, failed: _Failed) -> Finding:
+    def _finding(self, verdict: str, at: float, failed: _Failed) -> CellFinding:
         seed = next(iter(failed), self._seeds[0])
         is_doubled = verdict == DEFECT and not self._trials[at, seed, False].defect
         missed = {limit.metric: limit for limits in failed.values() for limit in limits}
         # A gap often only echoes a limit that was missed, as the queue behind a timeout does.
         written = {*self._criteria.limits, *self._criteria.declared}
         shown = [limit for limit in missed.values() if limit in written] or missed.values()
-        return Finding(
+        return CellFinding(
             self._cell,
             verdict,
             breaks_at=None,

@@ -28,14 +28,14 @@ if TYPE_CHECKING:
     from foundation_lab.experiments.fault_sweep.regression import GateCall
     from foundation_lab.experiments.fault_sweep.runner import Models
     from foundation_lab.experiments.sweep.experiment import Experiment
-    from foundation_lab.experiments.sweep.results import Runs
+    from foundation_lab.experiments.sweep.results import SettingRuns
     from foundation_lab.recording.objectives.declaring import Limits
 
 _MOST_LIMITS: Final = 6
 
 
 @dataclass
-class Session:
+class SweepSession:
     """One call of `lab.fault_sweep`.
 
     Attributes:
@@ -53,7 +53,7 @@ class Session:
 
     experiment: Experiment
     models: Models
-    first: Runs
+    first: SettingRuns
     call: GateCall
     seeds: Sequence[int]
     limits: tuple[Limits | None, Limits | None]

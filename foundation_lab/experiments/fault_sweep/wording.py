@@ -32,9 +32,9 @@ from foundation_lab.units.values import COUNT, SECONDS, TEXT
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
-    from foundation_lab.experiments.fault_sweep.cells import Cell, Timing
+    from foundation_lab.experiments.fault_sweep.cells import FaultCell, MeasuredTime
     from foundation_lab.experiments.fault_sweep.result import FaultSweep
-    from foundation_lab.experiments.fault_sweep.search import Finding
+    from foundation_lab.experiments.fault_sweep.search import CellFinding
     from foundation_lab.faults import Fault
 
 _MOST_ROWS: Final = 20
@@ -80,12 +80,12 @@ def card_of(found: FaultSweep) -> Card:
     )
 
 
-def name_of(cell: Cell) -> str:
+def name_of(cell: FaultCell) -> str:
     """Return a fault with its targets, such as "`db` crash"."""
     return name_faults((cell.fault.kind, target) for target in cell.targets)
 
 
-def label_of(cell: Cell) -> str:
+def label_of(cell: FaultCell) -> str:
     """Return a fault with its targets and its settings, as the name of a row."""
     return f"{' + '.join(cell.targets)} {fault_text(cell.fault)}"
 
@@ -137,7 +137,7 @@ def parameters_text(fault: Fault) -> str:
     )
 
 
-def missed_text(finding: Finding) -> str:
+def missed_text(finding: CellFinding) -> str:
     """Return the defect, or the missed metrics. A general one gives way to those of its streams."""
     if finding.trial.defect:
         return finding.trial.defect.partition("\n")[0]
@@ -171,7 +171,7 @@ def _tried(found: FaultSweep) -> str:
     return f"{count_text(decided, 'fault')} tried"
 
 
-def _effect(first: Finding, found: FaultSweep) -> str:
+def _effect(first: CellFinding, found: FaultSweep) -> str:
     metrics = first_few(map(code, missed_text(first).split(", ")), 2)
     gaps = [gap.limit.metric for gap in first.trial.gaps if gap.limit in first.missed]
     missed = f"breaks the limit on {metrics}"
@@ -224,7 +224,7 @@ def _table(found: FaultSweep, shown: int) -> Table:
     )
 
 
-def _verdict_cell(finding: Finding) -> Worded:
+def _verdict_cell(finding: CellFinding) -> Worded:
     words = finding.verdict
     if finding.verdict == DEFECT and finding.defect_at != finding.breaks_at:
         words += f" at {length_text(finding.defect_at)}"
@@ -233,7 +233,7 @@ def _verdict_cell(finding: Finding) -> Worded:
     )
 
 
-def _missed_cell(finding: Finding) -> Worded:
+def _missed_cell(finding: CellFinding) -> Worded:
     missed = missed_text(finding)
     if finding.trial.defect:
         return Worded(missed, Phrase(shorten(plain(missed), _LONGEST_DEFECT)))
@@ -247,7 +247,7 @@ def _on_interruption(found: FaultSweep) -> Iterator[str]:
         yield f"the interruption left {faults} undecided: {undecided}"
 
 
-def _doubts(findings: Sequence[Finding]) -> Iterator[str]:
+def _doubts(findings: Sequence[CellFinding]) -> Iterator[str]:
     """Yield the first reason why a verdict may be misleading, for each verdict that has one."""
     for verdict in (DOWN, MISSED, UNDECIDED, TOLERATED):
         if doubted := [each for each in findings if each.verdict == verdict and each.doubts]:
@@ -257,7 +257,7 @@ def _doubts(findings: Sequence[Finding]) -> Iterator[str]:
             yield Note(f"{statement}: {statement_of(reason)}", getattr(reason, "advice", ""))
 
 
-def _on_idle_targets(findings: Sequence[Finding], timing: Timing) -> list[str]:
+def _on_idle_targets(findings: Sequence[CellFinding], timing: MeasuredTime) -> list[str]:
     idle = [each for each in findings if each.met_no_work]
     if not idle:
         return []
@@ -268,5 +268,5 @@ def _on_idle_targets(findings: Sequence[Finding], timing: Timing) -> list[str]:
     return [Note(statement, f"to try another time, pass {code(f'faults={example}')}")]
 
 
-def _names(findings: Sequence[Finding]) -> str:
+def _names(findings: Sequence[CellFinding]) -> str:
     return first_few([name_of(each.cell) for each in findings], 3)

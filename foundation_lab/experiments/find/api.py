@@ -23,10 +23,10 @@ from foundation_lab._interface.suggestions import explains_options
 from foundation_lab.analytics.inputs.arguments import require_confidence
 from foundation_lab.analytics.objectives.indicators.waiters import too_few_granted
 from foundation_lab.analytics.objectives.many_values import excerpt_of
-from foundation_lab.analytics.run_metrics.metrics import Metric
+from foundation_lab.analytics.run_metrics.metrics import RunMetric
 from foundation_lab.analytics.run_metrics.outcome import Outcome
 from foundation_lab.analytics.verdicts.judge import (
-    Condition,
+    Criterion,
     JudgedSetting,
     judge_runs,
     with_metrics,
@@ -69,9 +69,9 @@ from foundation_lab.experiments.sweep.cautions import cautions_of
 from foundation_lab.experiments.sweep.cautions.failed_runs import bad_news
 from foundation_lab.experiments.sweep.display.tables import runs_table
 from foundation_lab.experiments.sweep.experiment import Experiment, next_seeds
-from foundation_lab.experiments.sweep.results import Results, Runs
+from foundation_lab.experiments.sweep.results import Results, SettingRuns
 from foundation_lab.prose import Note, code, plain, printable_note, sentence
-from foundation_lab.recording.aggregates.intervals import Interval
+from foundation_lab.recording.aggregates.intervals import IntervalEstimate
 from foundation_lab.recording.objectives.declaring import Limits
 from foundation_lab.recording.objectives.parts import family_of
 from foundation_lab.units.formatting import count_text, truncated
@@ -163,10 +163,10 @@ class Found(Result):
     results: Results
     _has_answer: bool
     range: tuple[Any, Any] | None = None
-    _judged: Runs | None = None
+    _judged: SettingRuns | None = None
     _skipped_first: str = ""
     _remedy: str = ""
-    _conditions: Sequence[Condition] = ()
+    _conditions: Sequence[Criterion] = ()
     _checks: Sequence[_Check] = ()
 
     def __bool__(self) -> bool:
@@ -268,7 +268,7 @@ class Found(Result):
             yield KeyFigure(f"{metric_words(metric)} with {where}", value, condition)
 
     @property
-    def _tried(self) -> list[Runs]:
+    def _tried(self) -> list[SettingRuns]:
         return [runs for runs in self.results.runs if runs.outcomes]
 
     def _on_forecast(self) -> Iterator[str]:
@@ -306,7 +306,7 @@ class Found(Result):
         shown = [at for at, metric in enumerate(self.steps["metric"]) if metric not in hidden]
         return replace(table, excerpt=shown, notes=notes)
 
-    def _forecast_range(self, value: Any, metric: Metric) -> Range | None:
+    def _forecast_range(self, value: Any, metric: RunMetric) -> Range | None:
         tried = (runs for runs in self.results.runs if runs.setting[self.name] == value)
         return next((Range(metric, *range_of(metric, runs.finished)) for runs in tried), None)
 
@@ -374,9 +374,9 @@ class Found(Result):
         return self.results.trusts[list(self.results.runs).index(self._judged)]
 
 
-def _limits_in_words(conditions: Sequence[Condition]) -> Iterator[str]:
+def _limits_in_words(conditions: Sequence[Criterion]) -> Iterator[str]:
     """Yield each limit, and only once the one that many values of an attribute have."""
-    families: dict[Limit, list[Condition]] = {}
+    families: dict[Limit, list[Criterion]] = {}
     for each in conditions:
         family = each.limit._replace(metric=family_of(each.limit.metric))
         families.setdefault(family, []).append(each)
@@ -497,8 +497,8 @@ class _Check(NamedTuple):
     """The verdict on one limit for one value, with any `reason` apart from its estimate."""
 
     limit: Limit
-    metric: Metric
-    interval: Interval
+    metric: RunMetric
+    interval: IntervalEstimate
     runs: int
     met: int
     verdict: str
@@ -516,7 +516,7 @@ class _Search:
     confidence: float
 
     def __post_init__(self) -> None:
-        self._runs: dict[int, Runs] = {}
+        self._runs: dict[int, SettingRuns] = {}
         self._checks: dict[int, list[_Check]] = {}
         self._runs_left = self.max_runs
         self._range: tuple[Any, Any] | None = None
@@ -679,7 +679,7 @@ class _Search:
                 low = middle + 1
         return high
 
-    def _runs_of(self, at: int) -> Runs:
+    def _runs_of(self, at: int) -> SettingRuns:
         if at not in self._runs:
             setting = {self.name: self.values[at]}
             self._runs[at] = self.experiment.add(setting)
@@ -691,7 +691,7 @@ class _Search:
         every = self.experiment.so_far()._outcomes
         return judge_runs(outcomes, with_metrics(self.experiment.limits, every))
 
-    def _check(self, judged: JudgedSetting, condition: Condition) -> _Check:
+    def _check(self, judged: JudgedSetting, condition: Criterion) -> _Check:
         limit, metric, met, objection, _ = condition
         runs = len(judged.outcomes)
         error = error_of_look(runs, self.max_runs, self.confidence)
@@ -723,12 +723,12 @@ class _Search:
         return self._undecided().stop < len(self.values)
 
 
-def _holds(judged: JudgedSetting, condition: Condition) -> bool:
+def _holds(judged: JudgedSetting, condition: Criterion) -> bool:
     estimate = figure_in(condition.metric.estimate(judged.outcomes))
     return _verdict_on_runs(judged, condition) == MET and condition.limit.allows(estimate)
 
 
-def _verdict_on_runs(judged: JudgedSetting, condition: Condition) -> str:
+def _verdict_on_runs(judged: JudgedSetting, condition: Criterion) -> str:
     """Return the best verdict possible, given the runs or work that an estimate leaves out."""
     if any(each.error for each in judged.outcomes):
         return FAILED
@@ -739,7 +739,7 @@ def _verdict_on_runs(judged: JudgedSetting, condition: Condition) -> str:
     return TOO_CLOSE if judged.losses else MET
 
 
-def _verdict_on_interval(limit: Limit, interval: Interval) -> str:
+def _verdict_on_interval(limit: Limit, interval: IntervalEstimate) -> str:
     if (figure := figure_in(interval)) is None:
         return MISSED
     if interval.low is None and math.isfinite(figure):  # too few runs or values

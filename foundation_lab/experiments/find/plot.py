@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import defaultdict
 from typing import TYPE_CHECKING
 
-from foundation_lab.charts.shapes.curves import Curve, Limit, Panel, Parameter
+from foundation_lab.charts.shapes.curves import Curve, LimitLine, Panel, Parameter
 from foundation_lab.charts.shapes.lines import lines
 from foundation_lab.experiments.harness.cells import FRAME_UNITS
 from foundation_lab.experiments.harness.context import marked_if_partial, named
@@ -35,7 +35,7 @@ def chart_of(found: Found) -> Chart:
             FRAME_UNITS[metric.unit],
             [Curve("", x, y, interval=(low, high))],
             quantity=metric.title,
-            limits=[Limit(limit.value, f"limit {metric.text(limit.value)}")],
+            limits=[LimitLine(limit.value, f"limit {metric.text(limit.value)}")],
             from_zero=limit.is_upper,
         )
         panels.append(panel)

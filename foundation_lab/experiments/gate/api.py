@@ -19,10 +19,10 @@ from foundation_lab.analytics.objectives.judge import (
     TOO_LONG,
     UNSURE,
     Judgement,
-    Reading,
+    RunFigure,
     objection,
 )
-from foundation_lab.analytics.objectives.many_values import Excerpt, excerpt_of
+from foundation_lab.analytics.objectives.many_values import ShownObjectives, excerpt_of
 from foundation_lab.analytics.objectives.verdicts import Verdict, label_of, shown_stream
 from foundation_lab.analytics.run_metrics.journeys import wanted_for
 from foundation_lab.analytics.run_metrics.metrics import MET, needs_events
@@ -84,7 +84,7 @@ from foundation_lab.experiments.sweep.results import Results
 from foundation_lab.faults.outside import Faults
 from foundation_lab.prose import plain, sentence
 from foundation_lab.recording.aggregates.intervals import wilson
-from foundation_lab.recording.manifest.scenario_layout import Layout
+from foundation_lab.recording.manifest.scenario_layout import ScenarioLayout
 from foundation_lab.recording.missing_data.cautions import IN_BRIEF, why_end_is_missing
 from foundation_lab.recording.objectives import names
 from foundation_lab.recording.objectives.declaring import Limits
@@ -234,7 +234,7 @@ def gate(
         if not (has_checks or scenario.objectives):
             raise ValueError(_NOTHING_TO_CHECK)
         # A sweep would keep aggregates, whose percentiles can be on the other side of a limit.
-        layout = Layout.of(scenario.model_dump(by_alias=True, include={"services"}))
+        layout = ScenarioLayout.of(scenario.model_dump(by_alias=True, include={"services"}))
         taken = {*scenario.workloads, *layout.consumers}
         limited = [limit.metric for limit in limits]
         journeys = wanted_for(limited, taken, is_asked=options.get("journeys", False))
@@ -346,7 +346,7 @@ def _warn_of_doubtful_metrics(results: Results) -> None:
         warn_without_failing(f"The gate on {results.name} may be unreliable: {doubt}")
 
 
-class Observation(NamedTuple):
+class ObjectiveValue(NamedTuple):
     """The value of an objective in one run.
 
     Attributes:
@@ -366,10 +366,10 @@ class Objective(NamedTuple):
     """An objective of the model or a limit, with its observations in complete runs by seed."""
 
     name: str
-    observations: dict[int, Observation]
+    observations: dict[int, ObjectiveValue]
 
     @property
-    def misses(self) -> dict[int, Observation]:
+    def misses(self) -> dict[int, ObjectiveValue]:
         """The observations of the runs that did not meet it."""
         return {seed: each for seed, each in self.observations.items() if not each.met}
 
@@ -400,7 +400,7 @@ def _without_passes(objective: Objective) -> Objective:
     """Withdraw a pass, because a run that an interrupted gate never made might have missed."""
     if objective.misses:
         return objective
-    unknown = Observation(None, "the gate was interrupted", met=False, is_decided=False)
+    unknown = ObjectiveValue(None, "the gate was interrupted", met=False, is_decided=False)
     return objective._replace(observations=dict.fromkeys(objective.observations, unknown))
 
 
@@ -662,7 +662,7 @@ class Verdicts(Result):
         return replace(table, excerpt=list(map(every.index, self._shown))) if notes else table
 
     @cached_property
-    def _excerpt(self) -> Excerpt:
+    def _excerpt(self) -> ShownObjectives:
         return excerpt_of(self.results._objectives)
 
     @cached_property
@@ -754,29 +754,31 @@ class Verdicts(Result):
 
     def _declared(self) -> list[Objective]:
         """Match objectives across runs by their text, since each seed may declare other ones."""
-        found: dict[tuple[str, int], dict[int, Observation]] = defaultdict(dict)
+        found: dict[tuple[str, int], dict[int, ObjectiveValue]] = defaultdict(dict)
         for seed, outcome in self._complete.items():
             repeats: Counter[str] = Counter()
             for each in outcome.verdicts:
                 repeats[each.objective] += 1
                 is_decided = each.observed is not None or bool(each.bounds and not each.undecided)
-                observation = Observation(each.observed, each.observed_text, each.met, is_decided)
+                observation = ObjectiveValue(
+                    each.observed, each.observed_text, each.met, is_decided
+                )
                 found[each.objective, repeats[each.objective]][seed] = observation
         return [Objective(name, observations) for (name, _), observations in found.items()]
 
     def _monitored(self) -> list[Objective]:
-        found: dict[str, dict[int, Observation]] = defaultdict(dict)
+        found: dict[str, dict[int, ObjectiveValue]] = defaultdict(dict)
         for seed, outcome in self._complete.items():
             violated = {defect._rule for defect in outcome.defects}
             bugs = [defect for defect in outcome.defects if defect.kind != "violation"]
-            other_defect = objection(Reading(None, defects=bugs))
+            other_defect = objection(RunFigure(None, defects=bugs))
             for rule in outcome.rules:
                 if rule in violated:
-                    observation = Observation(1, _VIOLATED, met=False)
+                    observation = ObjectiveValue(1, _VIOLATED, met=False)
                 elif other_defect:
-                    observation = Observation(None, other_defect, met=False, is_decided=False)
+                    observation = ObjectiveValue(None, other_defect, met=False, is_decided=False)
                 else:
-                    observation = Observation(0, "holds", met=True)
+                    observation = ObjectiveValue(0, "holds", met=True)
                 found[rule.removeprefix("The ")][seed] = observation
         return [Objective(name, observations) for name, observations in found.items()]
 
@@ -787,13 +789,13 @@ class Verdicts(Result):
             for objective, ruling in zip(found, (*run.limits, *run.losses), strict=True):
                 met, value, undecided = ruling.judgement
                 text = ruling.text(run.outcome)
-                objective.observations[seed] = Observation(value, text, met, not undecided)
+                objective.observations[seed] = ObjectiveValue(value, text, met, not undecided)
         return found
 
     def _breakdowns(self) -> list[str]:
         """Return why runs could meet no limit at all, such as a bug or a standstill."""
         readings = (
-            Reading(None, run.total, run.defects, "requests" if run.clients else "the work")
+            RunFigure(None, run.total, run.defects, "requests" if run.clients else "the work")
             for run in self._complete.values()
         )
         return list(filter(None, map(objection, readings)))

@@ -10,7 +10,7 @@ from foundation_lab.analytics.objectives.table import UNITS
 from foundation_lab.analytics.plots.objectives import objective_chart
 from foundation_lab.charts.drawing.marks import Marker, Points
 from foundation_lab.charts.palette import GOOD, RED
-from foundation_lab.charts.shapes.curves import Curve, Limit, Panel, Parameter
+from foundation_lab.charts.shapes.curves import Curve, LimitLine, Panel, Parameter
 from foundation_lab.charts.shapes.lines import lines
 from foundation_lab.experiments.harness.context import named
 from foundation_lab.experiments.sweep.display.objectives import table_of, tightest_first
@@ -20,7 +20,7 @@ from foundation_lab.units.formatting import count_text
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from foundation_lab.analytics.objectives.table import Cell, Check
+    from foundation_lab.analytics.objectives.table import Check, ObjectiveCell
     from foundation_lab.charts.drawing.chart import Chart
     from foundation_lab.charts.drawing.marks import Mark, Symbol
     from foundation_lab.experiments.sweep.results import Results
@@ -66,7 +66,7 @@ def chart_of(results: Results) -> Chart:
     return replace(chart, panels=wider, marks=_enlarged(chart.marks))
 
 
-def _panel(cell: Cell, checks: Sequence[tuple[int, Check]]) -> Panel:
+def _panel(cell: ObjectiveCell, checks: Sequence[tuple[int, Check]]) -> Panel:
     target, curves = cell.target, []
     for verdict, is_met in (("met", True), ("missed", False)):
         points = [
@@ -83,7 +83,7 @@ def _panel(cell: Cell, checks: Sequence[tuple[int, Check]]) -> Panel:
         plain(target.subject) + target.scope + remark,
         UNITS[target.unit],
         curves,
-        limits=[Limit(limit, f"limit {target.limit_text(limit)}") for limit in target.limits],
+        limits=[LimitLine(limit, f"limit {target.limit_text(limit)}") for limit in target.limits],
         from_zero=target.at_least is None,  # 99 % and 100 % must not look alike
     )
 

@@ -9,10 +9,10 @@ from foundation_lab.units.values import OpenFigure
 if TYPE_CHECKING:
     import polars as pl
 
-    from foundation_lab.recording.aggregates.intervals import Interval
+    from foundation_lab.recording.aggregates.intervals import IntervalEstimate
 
 
-def figure_in(interval: Interval) -> float | None:
+def figure_in(interval: IntervalEstimate) -> float | None:
     """Return the result of `Metric.estimate` as one figure."""
     return _figure(*interval[:3])
 

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
     import polars as pl
 
-    from foundation_lab.analytics.run_metrics.metrics import Metric
+    from foundation_lab.analytics.run_metrics.metrics import RunMetric
     from foundation_lab.analytics.run_metrics.outcome import Outcome
     from foundation_lab.documents.cells import Tone
     from foundation_lab.documents.table import Units
@@ -36,7 +36,7 @@ IN_UNIT_OF_METRIC: Final = (
 """The columns of a frame whose unit is that of their row's metric."""
 
 FRAME_UNITS: Final = {"s": SECONDS, "1/s": PER_SECOND, "%": SHARE, "": NUMBER}
-"""The unit of a frame's values, by `Metric.unit`."""
+"""The unit of a frame's values, by `RunMetric.unit`."""
 
 _UNITS: Final[dict[str | None, str]] = {"time": SECONDS, "rate": PER_SECOND, "share": SHARE}
 
@@ -45,13 +45,13 @@ _UNITS: Final[dict[str | None, str]] = {"time": SECONDS, "rate": PER_SECOND, "sh
 class Value(Cell):
     """A value of a metric, with its confidence interval if it has one: ``95 ms [90, 99]``."""
 
-    metric: Metric
+    metric: RunMetric
     value: float | None
     low: float | None = None
     high: float | None = None
 
     @classmethod
-    def of(cls, metric: Metric, row: Mapping[str, Any]) -> Value:
+    def of(cls, metric: RunMetric, row: Mapping[str, Any]) -> Value:
         """Return the estimate in a row of `Results.summary`."""
         return cls(metric, row["estimate"], row["low"], row["high"])
 
@@ -89,13 +89,13 @@ class Rated(Cell):
 
 
 @dataclass(frozen=True)
-class Difference(Cell):
+class DifferenceCell(Cell):
     """The difference from the baseline in a row of `Results.summary`: ``+5 ms [2, 8] ▲``.
 
     Only a significant one has a `movement`.
     """
 
-    metric: Metric
+    metric: RunMetric
     row: Mapping[str, Any]
     movement: str = ""
     tone: Tone | None = None
@@ -124,7 +124,7 @@ class Difference(Cell):
 class Range(Cell):
     """Two values of a metric: ``210 to 250 ms``."""
 
-    metric: Metric
+    metric: RunMetric
     low: float | None
     high: float | None
 
@@ -137,14 +137,14 @@ class Range(Cell):
         return {"": self.low}
 
 
-def metric_words(metric: Metric) -> str:
+def metric_words(metric: RunMetric) -> str:
     """Return a metric as the subject of a sentence, such as "`web` p99 latency"."""
     if whose := metric.stream_name if metric.is_of_vocabulary else metric.whose:
         return f"{code(whose)} {metric.title.removesuffix(f' of {whose}')}"
     return code(metric.title) if metric.title == metric.name else metric.title
 
 
-def unit_of(metric: Metric) -> str:
+def unit_of(metric: RunMetric) -> str:
     """Return the unit of a metric in a table."""
     if metric.unit:
         return FRAME_UNITS[metric.unit]
@@ -186,7 +186,7 @@ def with_frame(
     return Table(columns, **options)
 
 
-def _with_interval(metric: Metric, *values: float | None, signed: bool = False) -> str:
+def _with_interval(metric: RunMetric, *values: float | None, signed: bool = False) -> str:
     """Return an estimate with its interval, in which the same unit is not repeated."""
     estimate, *ends = (metric.text(value, signed=signed) for value in values)
     if None in values or isinstance(values[0], OpenFigure):  # its bounds are the interval

@@ -7,7 +7,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
 from foundation_lab.charts.drawing.labels import short_labels
-from foundation_lab.charts.names import Names
+from foundation_lab.charts.names import NameStyles
 from foundation_lab.documents.blocks import Context, Figure, KeyFigure
 from foundation_lab.experiments.harness.failures import seeds_text
 from foundation_lab.experiments.harness.settings import VARIANT
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
 
     from foundation_lab.charts.drawing.chart import Chart
-    from foundation_lab.experiments.sweep.results import Results, Runs
+    from foundation_lab.experiments.sweep.results import Results, SettingRuns
 
 _MOST_LIMITS: Final = 3
 """The limits that fit in the line of a context."""
@@ -62,7 +62,7 @@ def context_of(
         "interrupted" if results.interrupted else "",
         "precision not reached" if results.precise is False else "",
     ]
-    names = Names(labels=short_labels([*results.clients, *results.consumers]))
+    names = NameStyles(labels=short_labels([*results.clients, *results.consumers]))
     return Context("" if results.name == _UNNAMED else results.name, facts, names)
 
 
@@ -110,7 +110,7 @@ def marked_if_partial(chart: Chart, *, is_interrupted: bool) -> Chart:
     return replace(chart, title=f"{_PARTIAL} · {chart.title}", finding=finding)
 
 
-def _shared_values(settings: Sequence[Runs], changes: Sequence[str]) -> Iterator[str]:
+def _shared_values(settings: Sequence[SettingRuns], changes: Sequence[str]) -> Iterator[str]:
     """Yield what the caller changed in every run, so that no verdict is taken for another's."""
     first = settings[0]
     varied = {name for runs in settings for name in runs.setting}
@@ -126,7 +126,7 @@ def _shared_values(settings: Sequence[Runs], changes: Sequence[str]) -> Iterator
         yield without_secrets(str(stored))
 
 
-def _seeds(settings: Sequence[Runs]) -> str:
+def _seeds(settings: Sequence[SettingRuns]) -> str:
     seeds = {seed for runs in settings for seed in runs.outcomes}
     if len(seeds) == 1:
         return f"seed {seeds.pop()}"
@@ -134,7 +134,7 @@ def _seeds(settings: Sequence[Runs]) -> str:
     return seeds_text(counts) if counts else ""
 
 
-def _lengths(settings: Sequence[Runs]) -> tuple[str, str]:
+def _lengths(settings: Sequence[SettingRuns]) -> tuple[str, str]:
     """Return the length of a run and that of its warm-up. Either is empty if there is none."""
     outcomes = [run for runs in settings for run in runs.finished]
     in_model_time = any(run.has_unknown_unit for run in outcomes)
@@ -150,7 +150,7 @@ def _lengths(settings: Sequence[Runs]) -> tuple[str, str]:
     return until(first) if is_shared else "", until(settings[0].warm_up)
 
 
-def _end_of(runs: Runs) -> float | None:
+def _end_of(runs: SettingRuns) -> float | None:
     """Return the end of the runs, unless a function chose it and the outcomes do not show it."""
     if scenario := getattr(runs.model, "json", None):
         horizon: float | None = json.loads(scenario).get("horizon")

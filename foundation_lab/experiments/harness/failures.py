@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from foundation_lab._user_code.own_code import is_installed_file
 from foundation_lab._user_code.tracebacks import ENGINES, down_to_original
-from foundation_lab.analytics.run_metrics.outcome import Line
+from foundation_lab.analytics.run_metrics.outcome import CodeLine
 from foundation_lab.errors import ModelFailed
 from foundation_lab.experiments.harness.settings import labels, printable
 from foundation_lab.recording.manifest.schema import Caution, Defect
@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
     from foundation_lab.analytics.run_metrics.outcome import Outcome
     from foundation_lab.experiments.harness.settings import Setting
-    from foundation_lab.experiments.sweep.results import Runs
+    from foundation_lab.experiments.sweep.results import SettingRuns
 
 
 class WithDefects(NamedTuple):
@@ -37,7 +37,7 @@ class UnusableModel(ValueError):
     """A model cannot be run as it was asked to; this ends an experiment, and not only one run."""
 
 
-def line_of(error: BaseException) -> Line | None:
+def line_of(error: BaseException) -> CodeLine | None:
     """Return the innermost line of the user's code that an exception passed.
 
     If the model is itself an installed package, this is its innermost line in any such package.
@@ -45,7 +45,7 @@ def line_of(error: BaseException) -> Line | None:
     own, installed = None, None
     for each in down_to_original(error):
         for frame, number in traceback.walk_tb(each.__traceback__):
-            line = Line(frame.f_code.co_filename, number)
+            line = CodeLine(frame.f_code.co_filename, number)
             package = str(frame.f_globals.get("__name__")).partition(".")[0]
             if package in ENGINES:
                 continue
@@ -57,7 +57,7 @@ def line_of(error: BaseException) -> Line | None:
     return own or installed
 
 
-def own_line_of(error: BaseException) -> Line | None:
+def own_line_of(error: BaseException) -> CodeLine | None:
     """Return `line_of`, if that is in one of the user's own files."""
     line = line_of(error)
     return None if line is None or line.file[0] == "<" or is_installed_file(line.file) else line
@@ -80,7 +80,7 @@ def warn_of_failure(name: str, setting: Setting, seed: int, outcome: Outcome) ->
     warnings.warn_explicit(printable(message), ModelFailed, file, number)
 
 
-def shortfall(all_runs: Sequence[Runs], consequence: str | None = None) -> str:
+def shortfall(all_runs: Sequence[SettingRuns], consequence: str | None = None) -> str:
     """Return sentences on the runs that failed or were not made; empty if all are complete.
 
     `consequence` replaces the clause that the figures rest on the other runs.

@@ -34,10 +34,10 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
     from foundation_lab.experiments.harness.forecasts.basis import Basis
-    from foundation_lab.recording.manifest.scenario_layout import Layout
+    from foundation_lab.recording.manifest.scenario_layout import ScenarioLayout
 
 
-class Model(Protocol):
+class BoundModel(Protocol):
     """A scenario or a function with the values of one setting.
 
     Attributes:
@@ -47,7 +47,7 @@ class Model(Protocol):
     """
 
     first_seed: int
-    layout: Layout
+    layout: ScenarioLayout
     basis: Basis | None
 
     @property
@@ -71,7 +71,7 @@ class Model(Protocol):
 
 
 def run_once(
-    model: Model,
+    model: BoundModel,
     measure: Callable[[Any], Any] | None,
     seed: int,
     warm_up: float | str | timedelta | None = None,

@@ -12,10 +12,10 @@ from foundation_lab._interface.interrupts import heeding_interrupts
 from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.analytics.fault_effects.counterfactual import (
     Counterfactual,
+    EpisodeFinding,
     FaultEffects,
-    Finding,
 )
-from foundation_lab.analytics.fault_effects.episodes import Episode
+from foundation_lab.analytics.fault_effects.episodes import FaultEpisode
 from foundation_lab.analytics.objectives.error_budget import splits_of
 from foundation_lab.analytics.objectives.verdicts import label_of
 from foundation_lab.analytics.streams.marking import USUAL, Thresholds
@@ -34,7 +34,7 @@ from foundation_lab.experiments.impact.counterfactuals import (
     model_for_counterfactuals,
     unless_impossible,
 )
-from foundation_lab.experiments.impact.result import Effect, Impact
+from foundation_lab.experiments.impact.result import AddedEffect, Impact
 from foundation_lab.experiments.impact.violations import violations_of
 from foundation_lab.output.reservation import expanded, whole_or_interrupted
 from foundation_lab.prose import plain
@@ -168,7 +168,7 @@ def _measured(
         added = list(episodes)
     else:
         added = [measured.added(each) for each in counterfactuals]
-    effects = tuple(Effect(each, _recovery_from(each.episode, episodes)) for each in added)
+    effects = tuple(AddedEffect(each, _recovery_from(each.episode, episodes)) for each in added)
     caution = ""
     if edits := max((each.edits for each in (*counterfactuals, without_any)), key=len):
         caution = (
@@ -202,7 +202,7 @@ def _recording_of(given: Any) -> Recording:
     return run
 
 
-def _recovery_from(fault: Episode, episodes: tuple[Finding, ...]) -> float | None:
+def _recovery_from(fault: FaultEpisode, episodes: tuple[EpisodeFinding, ...]) -> float | None:
     """Return the recovery of the episode in which a fault last occurred."""
     last = next(each.episode for each in episodes if fault.faults[-1] in each.episode.faults)
     return last.recovered if last.harms or last.recovered is None else fault.period.last_change

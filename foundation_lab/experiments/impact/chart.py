@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Final, Literal, NamedTuple, TypeAlias
 
 import numpy as np
 
-from foundation_lab.analytics.plots.windows import Windows, notes_on_bounds
+from foundation_lab.analytics.plots.windows import AxisWindows, notes_on_bounds
 from foundation_lab.analytics.run_names import names_in
 from foundation_lab.charts.drawing.canvas import empty_chart
 from foundation_lab.charts.drawing.texts import LONGEST_TITLE, shortened, stream_words
@@ -23,7 +23,7 @@ from foundation_lab.units.formatting import window_for
 from foundation_lab.units.values import NUMBER, PER_SECOND, SECONDS
 
 if TYPE_CHECKING:
-    from foundation_lab.analytics.fault_effects.episodes import Effect
+    from foundation_lab.analytics.fault_effects.episodes import WorkEffect
     from foundation_lab.analytics.series.grid import Grid
     from foundation_lab.charts.drawing.chart import Chart
     from foundation_lab.experiments.impact.result import Impact
@@ -59,7 +59,7 @@ _APART: Final = 0.05
 class _Panel(NamedTuple):
     """One figure of one stream."""
 
-    stream: Effect
+    stream: WorkEffect
     figure: _Figure
 
 
@@ -78,7 +78,7 @@ def impact_chart(impact: Impact) -> Chart:
     sizes = [
         max(len(stream.pair.whole.after), len(stream.pair.whole.before)) for stream, _ in panels
     ]
-    windows = Windows(timeline, window_for(median_high(sizes), timeline.span))
+    windows = AxisWindows(timeline, window_for(median_high(sizes), timeline.span))
     grid, notes = windows.grid, [windows.note]
     if left_out := [panel for panel in every if not any(panel is shown for shown in panels)]:
         notes.append(f"not drawn: {', '.join(map(_heading, left_out))}")
@@ -95,7 +95,7 @@ def impact_chart(impact: Impact) -> Chart:
 
 def _panels(impact: Impact) -> list[_Panel]:
     """Return a panel for each harm, stream by stream; without a harm, two for the main work."""
-    streams: dict[tuple[str, str | None], list[Effect]] = {}
+    streams: dict[tuple[str, str | None], list[WorkEffect]] = {}
     for finding in impact.episodes:
         for effect in finding.episode.harmed_streams:
             streams.setdefault((effect.pair.kind.name, effect.group), []).append(effect)

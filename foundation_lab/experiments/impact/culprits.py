@@ -22,7 +22,7 @@ from foundation_lab.experiments.impact.ranking import leading_metric
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
 
-    from foundation_lab.analytics.fault_effects.episodes import Effect, Episode, Occurrence
+    from foundation_lab.analytics.fault_effects.episodes import FaultEpisode, Occurrence, WorkEffect
     from foundation_lab.analytics.fault_effects.fault_table import FaultRow
 
 
@@ -30,10 +30,12 @@ class Culprits:
     """Attributes joint rows, given their episodes and what each fault `added` to the others."""
 
     def __init__(
-        self, episodes: Sequence[Episode], added: Iterable[tuple[Episode, Sequence[FaultRow]]]
+        self,
+        episodes: Sequence[FaultEpisode],
+        added: Iterable[tuple[FaultEpisode, Sequence[FaultRow]]],
     ) -> None:
         self._episodes = {episode.faults: episode for episode in episodes}
-        self._effects: dict[frozenset[Occurrence], dict[tuple[str, str | None], Effect]] = {}
+        self._effects: dict[frozenset[Occurrence], dict[tuple[str, str | None], WorkEffect]] = {}
         for one, rows in added:
             effects = [*(row.effect for row in rows), *one.of_pairs, *one.end_to_end]
             # The first effect on each stream counts.
@@ -75,7 +77,7 @@ def _is_masked(faults: frozenset[Occurrence], every: Iterable[frozenset[Occurren
     return all(any(a <= one.start and one.end <= b for a, b in spans) for one in faults)
 
 
-def _share_of(row: FaultRow, culprit: Effect) -> float:
+def _share_of(row: FaultRow, culprit: WorkEffect) -> float:
     """Return the fraction of a row's main change that disappears without one fault."""
     if not row.degraded:
         return 0.0

@@ -26,11 +26,11 @@ from foundation_lab.units.values import COUNT, SECONDS, Bounds, is_number
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from foundation_lab.analytics.fault_effects.counterfactual import Finding
+    from foundation_lab.analytics.fault_effects.counterfactual import EpisodeFinding
     from foundation_lab.analytics.fault_effects.fault_table import FaultRow
     from foundation_lab.analytics.objectives.verdicts import Verdict
     from foundation_lab.experiments.impact.violations import Violation
-    from foundation_lab.units.clock import Clock
+    from foundation_lab.units.clock import WallClock
     from foundation_lab.units.values import Formatter
 
 _MOST_NAMED: Final = 2
@@ -44,7 +44,7 @@ def violation_figures(violations: Sequence[Violation]) -> list[KeyFigure]:
     return [KeyFigure("rules violated", f"{len(violations):,}", "none without faults", "bad")]
 
 
-def miss_figure(verdict: Verdict, clock: Clock) -> KeyFigure:
+def miss_figure(verdict: Verdict, clock: WallClock) -> KeyFigure:
     """Return the value of an objective that is missed only with the faults."""
     label = label_of(verdict, clock)
     return KeyFigure(label, verdict.observed_text, "met without faults", "bad", "✗ missed,")
@@ -53,7 +53,7 @@ def miss_figure(verdict: Verdict, clock: Clock) -> KeyFigure:
 def fault_figures(
     lead: FaultRow,
     rows: Sequence[FaultRow],
-    findings: Sequence[Finding],
+    findings: Sequence[EpisodeFinding],
     write: Formatter,
     *,
     most_effects: int,
@@ -90,7 +90,7 @@ def fault_figures(
 
 
 def _extra_failures(
-    rows: Sequence[FaultRow], findings: Sequence[Finding], write: Formatter
+    rows: Sequence[FaultRow], findings: Sequence[EpisodeFinding], write: Formatter
 ) -> KeyFigure:
     extra = {}
     for row in rows:
@@ -106,7 +106,7 @@ def _extra_failures(
 
 
 def _failures_during(
-    harms: Sequence[FaultRow], findings: Sequence[Finding], write: Formatter
+    harms: Sequence[FaultRow], findings: Sequence[EpisodeFinding], write: Formatter
 ) -> list[KeyFigure]:
     """Return the failures of the streams that failed more. Only a rerun shows which are extra."""
     rows = [row for row in harms if "error_rate" in row.degraded]
@@ -118,7 +118,7 @@ def _failures_during(
     return [KeyFigure("failures until recovery", value, f"{where}; no rerun", "bad")]
 
 
-def _parts(rows: Sequence[FaultRow], findings: Sequence[Finding]) -> str:
+def _parts(rows: Sequence[FaultRow], findings: Sequence[EpisodeFinding]) -> str:
     """Return words such as "total of 7 fault periods in `web`", unless a sum has only one part."""
     periods = sum(any(row.faults[0] in each.episode.faults for row in rows) for each in findings)
     own = [row for row in rows if row.group is not None and not is_derived(row.kind)]
@@ -132,7 +132,7 @@ def _parts(rows: Sequence[FaultRow], findings: Sequence[Finding]) -> str:
 
 
 def _total(
-    rows: Sequence[FaultRow], counts: dict[int, Bounds], findings: Sequence[Finding]
+    rows: Sequence[FaultRow], counts: dict[int, Bounds], findings: Sequence[EpisodeFinding]
 ) -> Bounds:
     """Return the sum of a count over some rows, without counting any work twice.
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from foundation_lab.analytics.comparisons.changed_metrics import Move, Row
+from foundation_lab.analytics.comparisons.changed_metrics import ChangeRow, Move
 from foundation_lab.analytics.comparisons.ranking import (
     Concern,
     before_their_queues,
@@ -97,7 +97,7 @@ def _move(row: FaultRow, metric: str) -> Move:
     before, after = row.baseline.values, row.metrics.values
     values = {name: (float(before[name]), float(after[name])) for name in after}
     period, overloads = (row.start, row.end), (False, _is_lasting(row))
-    own = Row(row.stream, row.kind.noun, values, period=period, overloads=overloads)
+    own = ChangeRow(row.stream, row.kind.noun, values, period=period, overloads=overloads)
     return Move(own, metric, is_lost_work=metric == "throughput" and _is_lasting(row))
 
 

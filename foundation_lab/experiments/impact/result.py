@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import polars as pl
 
-from foundation_lab.analytics.fault_effects.counterfactual import Finding
-from foundation_lab.analytics.fault_effects.episodes import Episode, Occurrence
+from foundation_lab.analytics.fault_effects.counterfactual import EpisodeFinding
+from foundation_lab.analytics.fault_effects.episodes import FaultEpisode, Occurrence
 from foundation_lab.analytics.fault_effects.fault_table import (
     FaultRow,
     fault_rows,
@@ -84,8 +84,8 @@ class Impact(Result):
     """
 
     recording: Recording
-    _effects: tuple[Effect, ...]
-    episodes: tuple[Finding, ...] = ()
+    _effects: tuple[AddedEffect, ...]
+    episodes: tuple[EpisodeFinding, ...] = ()
     caution: str = ""
     _splits: dict[Verdict, Split] = field(default_factory=dict, kw_only=True)
     _violations: tuple[Violation, ...] = field(default=(), kw_only=True)
@@ -174,7 +174,7 @@ class Impact(Result):
         return self._with_verdicts([*joint, *self._added_rows])
 
     @cached_property
-    def _added(self) -> list[tuple[Episode, list[FaultRow]]]:
+    def _added(self) -> list[tuple[FaultEpisode, list[FaultRow]]]:
         """What each fault adds to the others, if there are any others."""
         added = [effect.finding.episode for effect in self._effects if len(self._effects) > 1]
         return [(each, fault_rows([each], "other faults")) for each in added]
@@ -229,7 +229,7 @@ class Impact(Result):
         return impact_chart(self)
 
 
-class Effect(NamedTuple):
+class AddedEffect(NamedTuple):
     """What one fault, with all its targets and times, added to the others.
 
     Attributes:
@@ -237,7 +237,7 @@ class Effect(NamedTuple):
         recovered: The value in `Impact.frame`.
     """
 
-    finding: Finding
+    finding: EpisodeFinding
     recovered: float | None
 
     @property
@@ -257,7 +257,7 @@ class Effect(NamedTuple):
         return f"the {label}"
 
 
-def _row(effect: Effect, violations: tuple[Violation, ...]) -> tuple[Any, ...]:
+def _row(effect: AddedEffect, violations: tuple[Violation, ...]) -> tuple[Any, ...]:
     faults, worst = effect.faults, effect.finding.episode.effects[0]
     counterfactual, run = worst.of_kind.before, worst.of_kind.after
     return (

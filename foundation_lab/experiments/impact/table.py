@@ -38,7 +38,7 @@ from foundation_lab.units.values import COUNT, TEXT, TIME, Formatter
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from foundation_lab.analytics.fault_effects.counterfactual import Finding
+    from foundation_lab.analytics.fault_effects.counterfactual import EpisodeFinding
     from foundation_lab.analytics.fault_effects.fault_table import FaultRow
     from foundation_lab.experiments.impact.violations import Violation
     from foundation_lab.recording.recording import Recording
@@ -67,7 +67,7 @@ _SCHEMA: Final[dict[str, Any]] = {
 
 def fault_card(
     run: Recording,
-    findings: Sequence[Finding],
+    findings: Sequence[EpisodeFinding],
     rows: Sequence[FaultRow],
     violations: Sequence[Violation] = (),
 ) -> Card:
@@ -158,7 +158,7 @@ def fault_sheet(run: Recording, rows: Sequence[FaultRow], name: str = "impact") 
     return Table.of_frame(frame, units, write=formatter_of(run), name=name, is_displayed=False)
 
 
-def reaction_lines(findings: Sequence[Finding], write: Formatter) -> list[str]:
+def reaction_lines(findings: Sequence[EpisodeFinding], write: Formatter) -> list[str]:
     """Return a line on the retries, breakers and fallbacks of each harmful episode."""
     lines = []
     for finding in findings:
@@ -171,7 +171,7 @@ def reaction_lines(findings: Sequence[Finding], write: Formatter) -> list[str]:
     return lines
 
 
-def _ignored_failures(run: Recording, findings: Sequence[Finding]) -> Counter[str]:
+def _ignored_failures(run: Recording, findings: Sequence[EpisodeFinding]) -> Counter[str]:
     """Return the failed calls to the targets of harmless faults, in a run with journeys."""
     found = Counter[str]()
     for episode, _, has_struck, _ in findings:

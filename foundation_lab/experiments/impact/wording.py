@@ -30,14 +30,14 @@ from foundation_lab.units.values import OpenFigure
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from foundation_lab.analytics.fault_effects.counterfactual import Finding
+    from foundation_lab.analytics.fault_effects.counterfactual import EpisodeFinding
     from foundation_lab.analytics.fault_effects.episodes import Occurrence
     from foundation_lab.analytics.fault_effects.fault_table import FaultRow
     from foundation_lab.analytics.fault_effects.reactions import Reaction
     from foundation_lab.analytics.objectives.verdicts import Verdict
     from foundation_lab.experiments.impact.violations import Violation
     from foundation_lab.recording.work.kinds import Kind
-    from foundation_lab.units.clock import Clock
+    from foundation_lab.units.clock import WallClock
     from foundation_lab.units.values import Formatter
 
 _METHODS: Final = {
@@ -55,7 +55,7 @@ _MOST_NAMED: Final = 2
 """With more kinds of fault than this, the headline only counts them and the table names them."""
 
 
-def headline(row: FaultRow, findings: Sequence[Finding], write: Formatter) -> str:
+def headline(row: FaultRow, findings: Sequence[EpisodeFinding], write: Formatter) -> str:
     """Summarise a row by its most important metric. Only a rerun can establish a cause."""
     fault = timed_name(row.faults, write)
     if not row.is_harmed:
@@ -105,7 +105,7 @@ def on_violation(violation: Violation, write: Formatter) -> str:
     return f"the faults violated {rule}, which holds without them; no single cause is known"
 
 
-def on_new_miss(verdict: Verdict, clock: Clock) -> str:
+def on_new_miss(verdict: Verdict, clock: WallClock) -> str:
     """Return the headline for an objective that is missed only with the faults."""
     objective, value = label_of(verdict, clock), verdict.observed_text
     return sentence(
@@ -125,7 +125,7 @@ def timed_name(faults: Sequence[Occurrence], write: Formatter) -> str:
     return f"{name} ({times_of(faults, write)})"
 
 
-def without_work(findings: Sequence[Finding], write: Formatter) -> str:
+def without_work(findings: Sequence[EpisodeFinding], write: Formatter) -> str:
     """Return the headline for a table without rows."""
     if not findings:
         return "no fault was injected in this run"
@@ -193,7 +193,7 @@ def subject_of(row: FaultRow) -> str:
     return row.kind.noun if row.group is None else code(row.stream)
 
 
-def reactions(finding: Finding) -> list[str]:
+def reactions(finding: EpisodeFinding) -> list[str]:
     """Return a clause for each reaction to a harmful episode, such as its retries."""
     return [*map(_reaction, finding.reactions)] if finding.episode.harms else []
 
@@ -245,7 +245,7 @@ def _metric_of(row: FaultRow) -> str:
     return f"{subject_of(row)} {metric_name(leading_metric(row))}"
 
 
-def _harmless(row: FaultRow, finding: Finding, fault: str) -> str:
+def _harmless(row: FaultRow, finding: EpisodeFinding, fault: str) -> str:
     effects = finding.episode.effects
     fails_more = any(each.affected.is_failed.sum() > each.usual.is_failed.sum() for each in effects)
     for reaction in finding.reactions:
@@ -262,7 +262,7 @@ def _harmless(row: FaultRow, finding: Finding, fault: str) -> str:
     return f"{fault} {_without_effect(finding)}"
 
 
-def _without_effect(finding: Finding) -> str:
+def _without_effect(finding: EpisodeFinding) -> str:
     kinds = {traits_of(fault.kind) for fault in finding.episode.faults}
     if finding.has_struck or not all(kind.only_strikes for kind in kinds):
         return "had no effect"

@@ -23,12 +23,12 @@ from foundation_lab.units.quantities import as_seconds, whole
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
-    from foundation_lab.analytics.run_metrics.metrics import Metric
+    from foundation_lab.analytics.run_metrics.metrics import RunMetric
     from foundation_lab.experiments.harness.models.source import Runnable
-    from foundation_lab.experiments.sweep.results import Results, Runs
+    from foundation_lab.experiments.sweep.results import Results, SettingRuns
 
     Range = tuple[float, float]
-    Step = tuple[Runs, Runs]
+    Step = tuple[SettingRuns, SettingRuns]
     """Two neighbours on a trajectory, which differ in one setting."""
 
 CONFIDENCE: Final = 0.95
@@ -105,7 +105,7 @@ def sensitivity(
     experiment.metrics = names_in(metrics)
     experiment.with_ranges = False
 
-    plan: dict[Runs, list[int]] = {}
+    plan: dict[SettingRuns, list[int]] = {}
     steps: list[Step] = []
     for number, points in enumerate(_trajectories(list(bounds), count)):
         trajectory = [experiment.add(_setting(bounds, point)) for point in points]
@@ -186,7 +186,7 @@ def _left_out(results: Results) -> list[str]:
     return messages
 
 
-def _row(metric: Metric, name: str, ends: Range, steps: list[Step]) -> dict[str, Any]:
+def _row(metric: RunMetric, name: str, ends: Range, steps: list[Step]) -> dict[str, Any]:
     """Return the effects of one setting. SALib's analysis allows no rounding or missing runs."""
     effects = _elementary_effects(metric, name, ends, steps)
     size = intervals.mean([abs(effect) for effect in effects], CONFIDENCE)
@@ -202,7 +202,9 @@ def _row(metric: Metric, name: str, ends: Range, steps: list[Step]) -> dict[str,
     }
 
 
-def _elementary_effects(metric: Metric, name: str, ends: Range, steps: list[Step]) -> list[float]:
+def _elementary_effects(
+    metric: RunMetric, name: str, ends: Range, steps: list[Step]
+) -> list[float]:
     """Return the change of a metric in each step of one setting, scaled to its whole range."""
     low, high = ends
     effects = []

@@ -35,9 +35,9 @@ from foundation_lab.experiments.harness.settings import (
     require_few_enough,
 )
 from foundation_lab.experiments.sweep.experiment import Experiment, next_seeds
-from foundation_lab.experiments.sweep.results import Results, Runs
+from foundation_lab.experiments.sweep.results import Results, SettingRuns
 from foundation_lab.faults.outside import Faults
-from foundation_lab.recording.aggregates.intervals import Interval
+from foundation_lab.recording.aggregates.intervals import IntervalEstimate
 from foundation_lab.recording.objectives.declaring import Limits
 from foundation_lab.recording.retention import Keep
 from foundation_lab.simulation.checks.overrides import warn_of_ignored_overrides
@@ -57,7 +57,7 @@ class _Plan(NamedTuple):
     options: dict[str, Any]
 
 
-_PLANS: Final[WeakKeyDictionary[Runs, _Plan]] = WeakKeyDictionary()
+_PLANS: Final[WeakKeyDictionary[SettingRuns, _Plan]] = WeakKeyDictionary()
 """The plan of each sweep in this process, by the runs of its first setting."""
 
 
@@ -354,7 +354,9 @@ def _settings(
     return [{VARIANT: name, **setting} for name in names for setting in settings]
 
 
-def _add_seeds(experiment: Experiment, all_runs: list[Runs], precision: float, most: int) -> None:
+def _add_seeds(
+    experiment: Experiment, all_runs: list[SettingRuns], precision: float, most: int
+) -> None:
     """Add seeds to all settings until their intervals are narrow, or each has `most` seeds."""
     count = len(all_runs[0].seeds)
     while count < most:
@@ -367,16 +369,16 @@ def _add_seeds(experiment: Experiment, all_runs: list[Runs], precision: float, m
         experiment.run({runs: next_seeds(runs, count) for runs in all_runs})
 
 
-def _estimates(results: Results) -> list[Interval]:
+def _estimates(results: Results) -> list[IntervalEstimate]:
     metrics = results.metrics(of_consumers=False)
     return [metric.estimate(runs.finished) for metric in metrics for runs in results.runs]
 
 
-def _is_finite(interval: Interval) -> bool:
+def _is_finite(interval: IntervalEstimate) -> bool:
     return interval.estimate is not None and math.isfinite(interval.estimate)
 
 
-def _is_narrow(interval: Interval, precision: float) -> bool:
+def _is_narrow(interval: IntervalEstimate, precision: float) -> bool:
     estimate, low, high, _ = interval
     if estimate is None or low is None or high is None:
         return False

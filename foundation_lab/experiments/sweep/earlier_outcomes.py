@@ -17,7 +17,7 @@ import msgspec
 from msgspec.structs import replace
 
 from foundation_lab.analytics.objectives.indicators.readings import reading_of_totals
-from foundation_lab.analytics.objectives.judge import Reading, judge
+from foundation_lab.analytics.objectives.judge import RunFigure, judge
 from foundation_lab.analytics.run_metrics.metrics import MET
 from foundation_lab.analytics.run_metrics.outcome import BUILT_IN, Outcome
 from foundation_lab.analytics.run_metrics.requested import REQUESTED
@@ -159,7 +159,7 @@ def _successes_per_second(name: str, outcome: Outcome) -> Figure:
     return outcome.figures.get(name.replace("throughput", "goodput"))
 
 
-def _reread(name: str, reading: Reading | str) -> Reading | str:
+def _reread(name: str, reading: RunFigure | str) -> RunFigure | str:
     key = names.split(name)[1]
     if isinstance(reading, str) or reading.work is None or key not in METRICS or key in LATENCIES:
         return reading
@@ -236,7 +236,7 @@ def _without(outcome: Outcome, is_wrong: Callable[[str], bool], reason: str) -> 
         outcome,
         figures=figures,
         usage={name: None if is_wrong(name) else value for name, value in outcome.usage.items()},
-        readings=outcome.readings | dict.fromkeys(wrong, Reading(None, obstacle=reason)),
+        readings=outcome.readings | dict.fromkeys(wrong, RunFigure(None, obstacle=reason)),
         samples={name: each for name, each in outcome.samples.items() if name not in samples},
         verdicts=verdicts,
     )

@@ -43,7 +43,7 @@ from foundation_lab.experiments.harness.arguments import redacted
 from foundation_lab.experiments.harness.executors import worker_warnings
 from foundation_lab.experiments.harness.executors.kept_runs import shelves_of
 from foundation_lab.experiments.harness.executors.model_transfer import Finished
-from foundation_lab.experiments.harness.executors.pool import Job, Pool, Task, Workers
+from foundation_lab.experiments.harness.executors.pool import Job, Task, TaskPool, Workers
 from foundation_lab.experiments.harness.failures import UnusableModel, warn_of_failure
 from foundation_lab.experiments.harness.forecasts.ranges import run_with_ends
 from foundation_lab.experiments.harness.models.carried_state import Check, checked_run, forget_start
@@ -69,11 +69,11 @@ from foundation_lab.experiments.harness.settings import (
     labels,
     printable,
 )
-from foundation_lab.experiments.harness.single_run import Model, run_once, without_requests
+from foundation_lab.experiments.harness.single_run import BoundModel, run_once, without_requests
 from foundation_lab.experiments.harness.warm_up import checked_warm_up
 from foundation_lab.experiments.sweep import saved
 from foundation_lab.experiments.sweep.cautions.failed_runs import on_estimates
-from foundation_lab.experiments.sweep.results import Results, Runs
+from foundation_lab.experiments.sweep.results import Results, SettingRuns
 from foundation_lab.faults.outside import Faults
 from foundation_lab.output.ownership import RUNS
 from foundation_lab.output.progress import Progress
@@ -113,7 +113,7 @@ class _Entry(NamedTuple):
 
     job: Job
     label: str
-    origin: store.Origin | None
+    origin: store.CodeDigests | None
 
 
 @dataclass
@@ -191,18 +191,18 @@ class Experiment:
         )
         needs_inputs = self.out is not None or self.executor is not None
         watches_inputs = self._runs_users_code and needs_inputs
-        self._pool = Pool(
+        self._pool = TaskPool(
             self.workers,
             self.executor,
             self._fingerprint_of_functions,
             self._package,
             watches_inputs=watches_inputs,
         )
-        self._entries: dict[Runs, _Entry] = {}
-        self._store: store.Store | None = None
+        self._entries: dict[SettingRuns, _Entry] = {}
+        self._store: store.CacheFolder | None = None
         self._show: Callable[[int, int], object] | None = None
         self._resumed = self._done = self._planned = 0
-        self._refusals: Counter[store.Refusal] = Counter()
+        self._refusals: Counter[store.MissReason] = Counter()
         self._passed_on: set[worker_warnings.Forwarded] = set()
         self._unchecked: str | None = None
         self._has_checked_metrics = self._has_warned_of_failure = self._knows_unit = False
@@ -211,7 +211,7 @@ class Experiment:
         """Set the limits that each run must meet."""
         self.limits, self._given_limits = limits_of(at_most, at_least), (at_most, at_least)
 
-    def add(self, setting: Setting) -> Runs:
+    def add(self, setting: Setting) -> SettingRuns:
         """Check a setting and return its runs, of which there are none yet."""
         if "seed" in setting:
             raise ValueError("The seed cannot be varied like a parameter. Pass seeds= instead.")
@@ -221,7 +221,7 @@ class Experiment:
             model = self.source.model(setting, needs_events=True)
         return self.add_model(setting, model)
 
-    def add_model(self, setting: Setting, model: Model) -> Runs:
+    def add_model(self, setting: Setting, model: BoundModel) -> SettingRuns:
         """Like `add`, for a model that the caller has derived from `source`."""
         journeys, is_unchanged = self._journeys_of(model), self.source.is_unchanged(model)
         if not self.with_ranges:
@@ -237,10 +237,12 @@ class Experiment:
         job = Job(partial(run, model, self.measure, **options), found, volume)
         origin = None
         if self.out is not None:
-            origin = store.Origin(product_digest(), self._packages, found.digest)
+            origin = store.CodeDigests(product_digest(), self._packages, found.digest)
         shown = self.masks.shown(setting)
         secrets = {name: value for name, value in setting.items() if shown[name] is not value}
-        runs = Runs(shown, model, basis=model.basis, is_unchanged=is_unchanged, secrets=secrets)
+        runs = SettingRuns(
+            shown, model, basis=model.basis, is_unchanged=is_unchanged, secrets=secrets
+        )
         runs.warm_up = self._warm_up
         self._entries[runs] = _Entry(job, labels([shown])[0], origin)
         return runs
@@ -252,9 +254,9 @@ class Experiment:
             if shelf is not None:
                 entry.job.run = partial(cast("Any", entry.job.run), keep=shelf.put)
 
-    def run(self, plan: Mapping[Runs, Iterable[int]]) -> None:
+    def run(self, plan: Mapping[SettingRuns, Iterable[int]]) -> None:
         """Run settings with further seeds; all settings get their first seed first."""
-        runs_of: dict[Task, Runs] = {}
+        runs_of: dict[Task, SettingRuns] = {}
         turn_of: dict[Task, int] = {}
         for runs, seeds in plan.items():
             for seed in seeds:
@@ -285,7 +287,7 @@ class Experiment:
         self._require_independent_runs()
         self._check_selections()
 
-    def _add_checks(self, tasks: Sequence[Task], runs_of: Mapping[Task, Runs]) -> None:
+    def _add_checks(self, tasks: Sequence[Task], runs_of: Mapping[Task, SettingRuns]) -> None:
         """Choose the runs that show whether a function's runs depend on each other."""
         lasts = {runs_of[task]: task for task in tasks}
         checks: dict[Task, Check] = dict.fromkeys(lasts.values(), "last")
@@ -296,7 +298,7 @@ class Experiment:
             task.job = Job(run, task.job.fingerprint, task.job.volume)
 
     def run_unsaved(
-        self, like: Runs, calls: Iterable[tuple[Callable[[int], Outcome], int]]
+        self, like: SettingRuns, calls: Iterable[tuple[Callable[[int], Outcome], int]]
     ) -> Iterator[Outcome]:
         """Yield the results of functions with their seeds, in order, and keep none of them.
 
@@ -401,7 +403,7 @@ class Experiment:
                 self._passed_on.add(warning)
                 warning.give()
 
-    def _warn_of_first_failure(self, runs: Runs, seed: int) -> None:
+    def _warn_of_first_failure(self, runs: SettingRuns, seed: int) -> None:
         outcome = runs.outcomes[seed]
         failed = next((each for each in (outcome, *outcome.ends) if each.error), None)
         if failed is not None and not (self._has_warned_of_failure or self.expects_failures):
@@ -462,7 +464,7 @@ class Experiment:
     def _named_metrics(self) -> list[str]:
         return [*self.metrics, *(limit.metric for limit in self.limits)]
 
-    def _journeys_of(self, model: Model) -> Wanted:
+    def _journeys_of(self, model: BoundModel) -> Wanted:
         """Return whether the runs of a model measure journeys."""
         taken = {*getattr(model, "clients", ()), *model.layout.consumers}
         wanted = wanted_for(self._named_metrics, taken, is_asked=self.journeys)
@@ -472,7 +474,7 @@ class Experiment:
             )
         return wanted
 
-    def _reads_events(self, model: Model) -> bool:
+    def _reads_events(self, model: BoundModel) -> bool:
         """Return whether a scenario must keep its events for a metric that was named."""
         protocols, servers = getattr(model, "protocols", ()), model.layout.in_background
         return any(is_only_in_events(name, protocols, servers) for name in self._named_metrics)
@@ -528,13 +530,13 @@ class Experiment:
 
     # -- The folder ----------------------------------------------------------------------------
 
-    def _resume(self, runs: Runs, seed: int) -> bool:
+    def _resume(self, runs: SettingRuns, seed: int) -> bool:
         """Take a run from the folder, and return whether that was possible."""
         entry = self._entries[runs]
         if self._store is None or entry.origin is None:
             return False
         stored = self._store.look_up(entry.origin, entry.label, seed)
-        if isinstance(stored, store.Refusal):
+        if isinstance(stored, store.MissReason):
             self._count_refusal(stored)
         if not isinstance(stored, Outcome) or (stored.error and self.retry_failed):
             return False
@@ -550,13 +552,13 @@ class Experiment:
         self._warn_of_first_failure(runs, seed)
         return True
 
-    def _count_refusal(self, refusal: store.Refusal) -> None:
+    def _count_refusal(self, refusal: store.MissReason) -> None:
         if refusal.is_unchecked and not any(each.is_unchecked for each in self._refusals):
             message = f"The runs saved in {self.out} will be rerun, because {refusal.reason}."
             warnings.warn(printable(message), RuntimeWarning, stacklevel=1)
         self._refusals[refusal] += 1
 
-    def _keep(self, runs: Runs, task: Task, finished: Finished) -> None:
+    def _keep(self, runs: SettingRuns, task: Task, finished: Finished) -> None:
         entry = self._entries[runs]
         unchecked = [Input("unchecked", reason) for reason in entry.job.fingerprint.unchecked[:1]]
         inputs = unchecked + finished.inputs
@@ -583,7 +585,7 @@ class Experiment:
             notes.append(f"{count_text(self._store.damaged, 'damaged line')} of {RUNS} ignored")
         return notes
 
-    def _write_results(self, folder: store.Store) -> None:
+    def _write_results(self, folder: store.CacheFolder) -> None:
         try:
             folder.write_table(self.results.frame)
             folder.write_results(saved.encoded(self.results))
@@ -595,14 +597,14 @@ class Experiment:
             )
 
 
-def next_seeds(runs: Runs, count: int, skip: int = 0) -> list[int]:
+def next_seeds(runs: SettingRuns, count: int, skip: int = 0) -> list[int]:
     """Return the seeds with which a setting reaches `count` runs; they wrap around at 64 bits."""
     first = runs.model.first_seed + skip
     numbers = range(len(runs.seeds), count)
     return [_wrapped(first + number) for number in numbers]
 
 
-def _without_secrets(finished: Finished, runs: Runs) -> Finished:
+def _without_secrets(finished: Finished, runs: SettingRuns) -> Finished:
     if isinstance(runs.model, FunctionModel):
         return runs.model.source.redacted(finished)
     return redacted(finished, runs.secrets)

@@ -22,7 +22,7 @@ from foundation_lab.analytics.run_metrics.own_values import lists_in
 from foundation_lab.analytics.toolkit.windows import TooManyWindows
 from foundation_lab.errors import EventsNotKept, InvalidRecording, ignoring_warnings
 from foundation_lab.experiments.harness.executors.kept_runs import Kept, Shelf, shelves_of
-from foundation_lab.experiments.harness.executors.pool import Job, Pool, Task
+from foundation_lab.experiments.harness.executors.pool import Job, Task, TaskPool
 from foundation_lab.experiments.harness.failures import WithDefects
 from foundation_lab.experiments.harness.models.function import FunctionModel
 from foundation_lab.experiments.harness.models.scenario import ScenarioModel
@@ -32,7 +32,7 @@ from foundation_lab.experiments.harness.run_cache.fingerprint import (
     package_of,
 )
 from foundation_lab.experiments.harness.settings import printable
-from foundation_lab.experiments.harness.single_run import Model, failure, has_digest
+from foundation_lab.experiments.harness.single_run import BoundModel, failure, has_digest
 from foundation_lab.experiments.harness.warm_up import with_warm_up
 from foundation_lab.experiments.sweep.cautions.failed_runs import bad_news
 from foundation_lab.experiments.sweep.saved import SavedModel
@@ -143,7 +143,7 @@ def _answers(
         job = Job(run, state, model.volume)
         places |= {Task(job, seed): place for seed in expected}
     with (
-        closing(Pool(workers.count, workers.executor, lambda: code, package)) as pool,
+        closing(TaskPool(workers.count, workers.executor, lambda: code, package)) as pool,
         Progress(results.name, "runs") if workers.has_bar else nullcontext() as bar,
     ):
         for done, (task, finished) in enumerate(pool.run(list(places)), start=1):
@@ -155,7 +155,7 @@ def _answers(
                 bar.update(done, len(places))
 
 
-def _with_events(model: Model) -> Model:
+def _with_events(model: BoundModel) -> BoundModel:
     """Return a model whose runs keep their events, unless a function decides otherwise."""
     model = model.restored() if isinstance(model, SavedModel) else model
     return replace(model, keep="events") if isinstance(model, ScenarioModel) else model
@@ -193,7 +193,7 @@ _CHANGED: Final = (
 
 
 def _examined(  # noqa: PLR0917  (the pool passes the seed after the others)
-    model: Model,
+    model: BoundModel,
     shelf: Shelf | None,
     expected: Mapping[int, Outcome],
     warm_up: float | None,
@@ -214,7 +214,9 @@ def _examined(  # noqa: PLR0917  (the pool passes the seed after the others)
             return _Answer(str(error), is_refusal=isinstance(error, TooManyWindows), raised=raised)
 
 
-def _kept_or_made_again(model: Model, shelf: Shelf | None, seed: int, expected: Outcome) -> Kept:
+def _kept_or_made_again(
+    model: BoundModel, shelf: Shelf | None, seed: int, expected: Outcome
+) -> Kept:
     kept = None if shelf is None else shelf.get(seed)
     if kept is None:
         with _without_trace(model):
@@ -228,7 +230,7 @@ def _kept_or_made_again(model: Model, shelf: Shelf | None, seed: int, expected: 
 
 
 @contextmanager
-def _without_trace(model: Model) -> Iterator[None]:
+def _without_trace(model: BoundModel) -> Iterator[None]:
     """Let the block repeat a run, which the user has not asked for by calling an analysis."""
     if not isinstance(model, FunctionModel):
         yield
@@ -246,7 +248,7 @@ def _without_trace(model: Model) -> Iterator[None]:
             yield
 
 
-def _made_again(model: Model, seed: int, expected: Outcome) -> Kept:
+def _made_again(model: BoundModel, seed: int, expected: Outcome) -> Kept:
     try:
         with whole_or_interrupted():
             result = model.run(seed)

@@ -22,7 +22,7 @@ from foundation_lab.analytics.objectives.many_values import MOST_VALUES
 from foundation_lab.analytics.run_metrics.journeys import OPTION, wanted_for
 from foundation_lab.analytics.run_metrics.metrics import (
     MET,
-    Metric,
+    RunMetric,
     each_value_of,
     extra_columns,
     metric_named,
@@ -87,7 +87,7 @@ from foundation_lab.experiments.sweep.display.view import SweepView, blocks_of
 from foundation_lab.measures.open_figures import bounds_of
 from foundation_lab.output.reservation import expanded
 from foundation_lab.prose import code, prefixed, printable_note
-from foundation_lab.recording.aggregates.intervals import Interval, wilson
+from foundation_lab.recording.aggregates.intervals import IntervalEstimate, wilson
 from foundation_lab.recording.manifest.schema import FunctionCall, StoredFaults
 from foundation_lab.recording.objectives import parts
 from foundation_lab.recording.recording import Recording
@@ -108,7 +108,7 @@ if TYPE_CHECKING:
     from foundation_lab.documents.card import Card
     from foundation_lab.experiments.harness.forecasts.basis import Basis
     from foundation_lab.experiments.harness.settings import Setting
-    from foundation_lab.experiments.harness.single_run import Model
+    from foundation_lab.experiments.harness.single_run import BoundModel
     from foundation_lab.recording.objectives.declaring import Limits
 
 _MOST_LOSSES: Final = 5
@@ -145,7 +145,7 @@ _WINDOWS: Final = {
 
 
 @dataclass(eq=False)
-class Runs:
+class SettingRuns:
     """The runs of one setting.
 
     Attributes:
@@ -160,7 +160,7 @@ class Runs:
     """
 
     setting: Setting
-    model: Model = field(repr=False)
+    model: BoundModel = field(repr=False)
     seeds: list[int] = field(default_factory=list)
     outcomes: dict[int, Outcome] = field(default_factory=dict)
     basis: Basis | None = None
@@ -207,7 +207,7 @@ class Runs:
         has_fraction = any(isinstance(each, float) and each % 1 > 0 for each in figures)
         return has_fraction or first.digest is not None or not self.model.takes_seed
 
-    def paired_with(self, other: Runs) -> list[tuple[Outcome, Outcome]]:
+    def paired_with(self, other: SettingRuns) -> list[tuple[Outcome, Outcome]]:
         """Return pairs of a run of this setting and the corresponding run of another."""
         return [
             (self.outcomes[own], other.outcomes[theirs])
@@ -254,7 +254,7 @@ class Results(Result):
     """
 
     name: str
-    runs: Sequence[Runs]
+    runs: Sequence[SettingRuns]
     limits: Sequence[Limit] = ()
     chosen: Sequence[str] = ()
     interrupted: bool = False
@@ -386,7 +386,7 @@ class Results(Result):
 
     def metrics(
         self, *names: str, of_consumers: bool = True, most_values: int | None = MOST_VALUES
-    ) -> list[Metric]:
+    ) -> list[RunMetric]:
         """Return the named metrics, or the defaults, with or without those of other work.
 
         A name with a ``*`` gives a metric for each value, or for the worst `most_values`.
@@ -808,7 +808,7 @@ class Results(Result):
             known = saved.SavedModel(each.takes_seed, each.call, each.scenario, function)
             known.fault_changes = each.fault_changes
             described = each.setting, known, each.seeds, each.finished, each.basis
-            runs.append(Runs(*described, each.is_unchanged, warm_up=each.warm_up))
+            runs.append(SettingRuns(*described, each.is_unchanged, warm_up=each.warm_up))
         return Results(
             found.name,
             runs,
@@ -854,7 +854,7 @@ class Results(Result):
     def _findings(self) -> list[Judged]:
         return findings(self)
 
-    def _metrics_in_question(self) -> Iterator[Metric]:
+    def _metrics_in_question(self) -> Iterator[RunMetric]:
         """Yield the metrics that were requested, have a limit, or are in the headline."""
         metrics, table = self.metrics(), self._objectives
         yield from (
@@ -999,13 +999,13 @@ class Results(Result):
         return with_metrics(self.limits, self._outcomes)
 
     @cached_property
-    def _judged(self) -> dict[Runs, JudgedSetting]:
+    def _judged(self) -> dict[SettingRuns, JudgedSetting]:
         return {runs: judge_runs(runs.finished, self._limited) for runs in self.runs}
 
-    def _metric(self, name: str) -> Metric:
+    def _metric(self, name: str) -> RunMetric:
         limited = [limit.metric for limit in self.limits]
         if name == MET and self._has_objectives and MET not in limited:
-            return Metric(MET, "flag", MET, derived=self._met)
+            return RunMetric(MET, "flag", MET, derived=self._met)
         if name not in {*self.chosen, *limited}:  # those were checked as the runs came in
             require_one_meaning(name, self._outcomes)
         metric = metric_named(name, self._outcomes)
@@ -1025,7 +1025,7 @@ class Results(Result):
         return {id(run.outcome): run for setting in self._judged.values() for run in setting.runs}
 
     def _summary(
-        self, metrics: Sequence[Metric], baseline: int | Setting, confidence: float
+        self, metrics: Sequence[RunMetric], baseline: int | Setting, confidence: float
     ) -> pl.DataFrame:
         confidence = require_confidence(confidence)
         settings = [runs.setting for runs in self.runs]
@@ -1041,9 +1041,11 @@ class Results(Result):
         units = dict.fromkeys(IN_UNIT_OF_METRIC, by_row) | {"met_low": "share", "met_high": "share"}
         return with_units(table, units, key="metric")
 
-    def _marks(self, metrics: Sequence[Metric], base: Runs, confidence: float) -> list[bool | None]:
+    def _marks(
+        self, metrics: Sequence[RunMetric], base: SettingRuns, confidence: float
+    ) -> list[bool | None]:
         """Return whether each row of a summary is significant; ``None`` if it has no test."""
-        marks: dict[tuple[Metric, Runs], bool | None] = {}
+        marks: dict[tuple[RunMetric, SettingRuns], bool | None] = {}
         tests = {}
         for metric in metrics:
             compared = self._compared(metric, base, confidence)
@@ -1062,7 +1064,9 @@ class Results(Result):
             marks[cell] = mark.is_marked
         return [marks.get((metric, runs)) for metric in metrics for runs in self.runs]
 
-    def _compared(self, metric: Metric, base: Runs, confidence: float) -> dict[Runs, bool | None]:
+    def _compared(
+        self, metric: RunMetric, base: SettingRuns, confidence: float
+    ) -> dict[SettingRuns, bool | None]:
         """Return the mark of each setting in `lab.compare`, if that has a column for the metric."""
         definition = metric._definition
         key = definition and _TESTED_AS.get(definition.name, definition.name)
@@ -1090,23 +1094,27 @@ class Results(Result):
     def _comparisons(self) -> dict[tuple[Any, ...], dict[tuple[int, str, str], bool | None]]:
         return {}
 
-    def _row_of(self, metric: Metric, runs: Runs, base: Runs, confidence: float) -> dict[str, Any]:
+    def _row_of(
+        self, metric: RunMetric, runs: SettingRuns, base: SettingRuns, confidence: float
+    ) -> dict[str, Any]:
         key = metric, runs, base, confidence
         if key not in self._summary_rows:
             self._summary_rows[key] = self._summary_row(*key)
         return self._summary_rows[key]
 
     @cached_property
-    def _runs_met(self) -> dict[Runs, int]:
+    def _runs_met(self) -> dict[SettingRuns, int]:
         return {runs: sum(map(self._met, runs.finished)) for runs in self.runs}
 
     @cached_property
-    def _summary_rows(self) -> dict[tuple[Metric, Runs, Runs, float], dict[str, Any]]:
+    def _summary_rows(
+        self,
+    ) -> dict[tuple[RunMetric, SettingRuns, SettingRuns, float], dict[str, Any]]:
         """The rows so far, because a headline, its table and its plot all ask for them."""
         return {}
 
     def _summary_row(
-        self, metric: Metric, runs: Runs, base: Runs, confidence: float
+        self, metric: RunMetric, runs: SettingRuns, base: SettingRuns, confidence: float
     ) -> dict[str, Any]:
         outcomes = runs.finished
         values = [each for each in map(metric.figure, outcomes) if each is not None]
@@ -1119,7 +1127,7 @@ class Results(Result):
         difference = metric.difference(pairs, confidence, estimates)
         if runs.are_all_the_same and base.are_all_the_same:
             difference = difference._replace(p_value=None)
-        met, share_met = None, Interval()
+        met, share_met = None, IntervalEstimate()
         if self._has_objectives and not self.interrupted:
             met = self._runs_met[runs]
             share_met = wilson(met, len(outcomes), confidence)

@@ -28,11 +28,11 @@ from foundation_lab.experiments.harness.models.scenario import ScenarioModel
 from foundation_lab.experiments.harness.models.stored import source_of_call
 from foundation_lab.experiments.harness.run_cache import store
 from foundation_lab.experiments.harness.settings import Masks, as_text, as_yaml, labels
-from foundation_lab.experiments.harness.single_run import Model
+from foundation_lab.experiments.harness.single_run import BoundModel
 from foundation_lab.experiments.sweep.earlier_outcomes import upgraded
 from foundation_lab.faults.outside import FaultChanges
 from foundation_lab.output.ownership import RUNS, is_experiment
-from foundation_lab.recording.manifest.scenario_layout import Layout
+from foundation_lab.recording.manifest.scenario_layout import ScenarioLayout
 from foundation_lab.recording.manifest.schema import FunctionCall, StoredFaults
 from foundation_lab.recording.objectives.stored import scenario_for_today
 
@@ -54,7 +54,7 @@ _OLD_FORMAT_NOTE: Final = "saved by an earlier version, without limits or foreca
 
 
 class SavedSetting(msgspec.Struct, omit_defaults=True):
-    """The `Runs` of a setting.
+    """The `SettingRuns` of a setting.
 
     `outcomes` has one entry for each of the `seeds`. `durations` has the seconds of those `values`
     that were a `timedelta`.
@@ -101,7 +101,7 @@ class SavedResults(msgspec.Struct):
 
 @dataclass
 class SavedModel:
-    """Stands in for the `Model` of a saved setting; it can run only if given the function."""
+    """Stands in for the `BoundModel` of a saved setting; it can run only if given the function."""
 
     takes_seed: bool = True
     call: FunctionCall | None = None
@@ -109,7 +109,7 @@ class SavedModel:
     function: Callable[..., Any] | None = None
     first_seed: int = 0
     volume: float = math.inf
-    layout: Layout = field(default_factory=Layout)
+    layout: ScenarioLayout = field(default_factory=ScenarioLayout)
     basis: Basis | None = None
     values: object = None
     fault_changes: StoredFaults | None = None
@@ -129,7 +129,7 @@ class SavedModel:
             raise InvalidRecording(f"{_WITHOUT_EVENTS}. {remedy}")
         return self.restored().run(seed, events=events)
 
-    def restored(self) -> Model:
+    def restored(self) -> BoundModel:
         """Return the model that made the runs, or raise `InvalidRecording` with a remedy.
 
         A scenario is data, so the results have it, unless it is very large or has secrets.

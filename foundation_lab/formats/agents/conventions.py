@@ -69,7 +69,7 @@ class Usage(NamedTuple):
     cost: float | None = None
 
 
-class Part(NamedTuple):
+class SpanRole(NamedTuple):
     """The part that a span plays.
 
     Attributes:
@@ -89,7 +89,7 @@ class Part(NamedTuple):
     tracer: tuple[str | None, ...] = ()
 
 
-def part_of(operation: str | None, attributes: str) -> Part | None:
+def part_of(operation: str | None, attributes: str) -> SpanRole | None:
     """Return the part of a span with this name and JSON; ``None`` if it is a step of its parent.
 
     >>> part_of("execute_tool pay", '{"gen_ai.operation.name": "execute_tool"}')[:2]
@@ -104,9 +104,9 @@ def part_of(operation: str | None, attributes: str) -> Part | None:
         usage = _usage(values, is_embedding=any(kind in _EMBEDDINGS for kind in kinds))
         name, agent = _text(values, _NAMES[MODEL]), _text(values, ("gen_ai.agent.name",))
         tracer = (operation, *(key for key in _KINDS if key in values))
-        return Part(MODEL, name or MODEL, agent=agent, usage=usage, tracer=tracer)
+        return SpanRole(MODEL, name or MODEL, agent=agent, usage=usage, tracer=tracer)
     if role != TOOL and (node := _graph_node(operation, values)):
-        return Part(AGENT, node)
+        return SpanRole(AGENT, node)
     if role is None:
         return None
     name = _text(values, _NAMES[role])
@@ -114,7 +114,7 @@ def part_of(operation: str | None, attributes: str) -> Part | None:
         return None  # OpenInference marks the change to another agent as a tool
     of_span = (operation or role).removeprefix("execute_tool ").removeprefix("invoke_agent ")
     is_unnamed = name is None and "openinference.span.kind" in values
-    return Part(role, name or of_span, may_be_workflow=role == AGENT and is_unnamed)
+    return SpanRole(role, name or of_span, may_be_workflow=role == AGENT and is_unnamed)
 
 
 def _flattened(values: Mapping[str, Any], above: str = "") -> Iterator[tuple[str, Any]]:

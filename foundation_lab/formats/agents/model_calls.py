@@ -14,8 +14,8 @@ from foundation_lab.recording.traces.agents import AGENT, MODEL
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
 
-    from foundation_lab.formats.agents.conventions import Part
-    from foundation_lab.formats.agents.trees import Node
+    from foundation_lab.formats.agents.conventions import SpanRole
+    from foundation_lab.formats.agents.trees import SpanNode
 
 _COLUMNS: Final = {
     "row": pl.Int64,  # the span that gives the end, the outcome and the error
@@ -31,14 +31,14 @@ _COLUMNS: Final = {
 
 
 def model_calls(
-    nodes: list[Node], spans: pl.DataFrame, names: Mapping[tuple[str, str], str]
+    nodes: list[SpanNode], spans: pl.DataFrame, names: Mapping[tuple[str, str], str]
 ) -> pl.DataFrame:
     """Return a row for each call of a model; `names` has the service for each role and name.
 
     Two tracers at once may give a call two nested spans, of which the inner one counts.
     """
     models = [(node, node.part) for node in nodes if node.part and node.part.role == MODEL]
-    inner: dict[Node, list[Node]] = defaultdict(list)
+    inner: dict[SpanNode, list[SpanNode]] = defaultdict(list)
     for node, _ in models:
         if outer := node.outer_model():
             inner[outer].append(node)
@@ -54,7 +54,7 @@ def model_calls(
     return calls.with_columns(event=pl.lit(MODEL_CALL), service_id="service", agent_id="caller")
 
 
-def _usage(node: Node, part: Part, inner: Mapping[Node, list[Node]]) -> Usage:
+def _usage(node: SpanNode, part: SpanRole, inner: Mapping[SpanNode, list[SpanNode]]) -> Usage:
     """Return the usage of a call, completed from a span around it that has no other answer."""
     outer = node.outer_model()
     if outer is None or outer.part is None:
@@ -65,7 +65,7 @@ def _usage(node: Node, part: Part, inner: Mapping[Node, list[Node]]) -> Usage:
     return outer.part.usage._replace(**known)
 
 
-def _attempts(node: Node, usage: Usage) -> Iterator[tuple[Any, ...]]:
+def _attempts(node: SpanNode, usage: Usage) -> Iterator[tuple[Any, ...]]:
     """Yield the first values of `_COLUMNS` for each attempt of a call."""
     requests = node.attempts()
     if not requests:
@@ -78,7 +78,7 @@ def _attempts(node: Node, usage: Usage) -> Iterator[tuple[Any, ...]]:
     yield node.row, requests[-1].start if failures else node.start, len(failures) + 1, *usage
 
 
-def _caller(node: Node, part: Part, names: Mapping[tuple[str, str], str]) -> str | None:
+def _caller(node: SpanNode, part: SpanRole, names: Mapping[tuple[str, str], str]) -> str | None:
     """Return the nearest agent above a model's span, or else the process that made the call."""
     agent = node.nearest(AGENT)
     if agent and agent.part:

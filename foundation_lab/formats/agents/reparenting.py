@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
     import polars as pl
 
-    from foundation_lab.formats.agents.trees import Node
+    from foundation_lab.formats.agents.trees import SpanNode
 
 _ROUNDING: Final = 10**6
 """Nanoseconds by which the times of two tracers may disagree; some have only milliseconds."""
@@ -40,24 +40,24 @@ _MODEL_API: Final = re.compile(
 _START: Final = attrgetter("start")
 
 
-def reparent(nodes: list[Node], attributes: pl.Series) -> list[Node]:
+def reparent(nodes: list[SpanNode], attributes: pl.Series) -> list[SpanNode]:
     """Give stray spans their parents, and return the spans that have moved.
 
     Args:
         nodes: The spans of whole traces.
         attributes: The JSON of each row's attributes.
     """
-    by_process: dict[tuple[str | None, str | None], list[Node]] = defaultdict(list)
+    by_process: dict[tuple[str | None, str | None], list[SpanNode]] = defaultdict(list)
     for node in sorted(nodes, key=_START):
         by_process[node.trace, node.process].append(node)
-    moved: list[Node] = []
+    moved: list[SpanNode] = []
     for own in by_process.values():
         moved += _nest_duplicates([node for node in own if node.is_model])
         moved += _adopt_requests(own, attributes)
     return moved
 
 
-def _nest_duplicates(models: list[Node]) -> Iterator[Node]:
+def _nest_duplicates(models: list[SpanNode]) -> Iterator[SpanNode]:
     """Nest the spans that two tracers have written for one call; yield those that move."""
     wrappers = {node.outer_model() for node in models}
     calls = [node for node in models if node not in wrappers]
@@ -73,7 +73,7 @@ def _nest_duplicates(models: list[Node]) -> Iterator[Node]:
         yield inner.move_to(outer)
 
 
-def _are_duplicates(outer: Node, inner: Node) -> bool:
+def _are_duplicates(outer: SpanNode, inner: SpanNode) -> bool:
     """Return whether two spans of models, one during the other, describe the same call."""
     first, second = outer.part, inner.part
     if first is None or second is None or (outer.outcome == "ok") != (inner.outcome == "ok"):
@@ -96,7 +96,7 @@ def _is_version_of(longer: str, shorter: str) -> bool:
     return re.fullmatch(rf"(.*[/:])?{re.escape(shorter)}(-[0-9][0-9-]{{3,}})?", longer) is not None
 
 
-def _adopt_requests(spans: list[Node], attributes: pl.Series) -> Iterator[Node]:
+def _adopt_requests(spans: list[SpanNode], attributes: pl.Series) -> Iterator[SpanNode]:
     """Find the stray HTTP requests of each model call that has none; yield those that move."""
     wrappers = {node.outer_model() for node in spans if node.is_model}
     calls = [
@@ -124,32 +124,32 @@ def _adopt_requests(spans: list[Node], attributes: pl.Series) -> Iterator[Node]:
             yield stray.move_to(call)
 
 
-def _may_be_request_of(call: Node, request: Node, attributes: str) -> bool:
+def _may_be_request_of(call: SpanNode, request: SpanNode, attributes: str) -> bool:
     """Return whether a client's span during a call can be its request to the provider."""
     if url := _URL.search(attributes):
         return _MODEL_API.search(url[1]) is not None
     return 'method":"POST"' in attributes and _nearly_fills(request, call)
 
 
-def _nearly_fills(inner: Node, outer: Node) -> bool:
+def _nearly_fills(inner: SpanNode, outer: SpanNode) -> bool:
     return inner.end - inner.start >= _NEARLY_ALL * (outer.end - outer.start)
 
 
-def _enclosed(outer: Node, spans: list[Node]) -> list[Node]:
+def _enclosed(outer: SpanNode, spans: list[SpanNode]) -> list[SpanNode]:
     """Return those of some spans, sorted by start, that lie within the time of another."""
     first = bisect_left(spans, outer.start - _ROUNDING, key=_START)
     last = bisect_right(spans, outer.end, key=_START)
     return [each for each in spans[first:last] if each.end <= outer.end + _ROUNDING]
 
 
-def _closest(pairs: list[tuple[Node, Node]]) -> Iterator[tuple[Node, Node]]:
+def _closest(pairs: list[tuple[SpanNode, SpanNode]]) -> Iterator[tuple[SpanNode, SpanNode]]:
     """Yield the pairs whose starts and ends are closest, with each span in at most one."""
 
-    def distance(pair: tuple[Node, Node]) -> int:
+    def distance(pair: tuple[SpanNode, SpanNode]) -> int:
         outer, inner = pair
         return abs(inner.start - outer.start) + abs(outer.end - inner.end)
 
-    taken: set[Node] = set()
+    taken: set[SpanNode] = set()
     for pair in sorted(pairs, key=distance):
         if taken.isdisjoint(pair):
             taken.update(pair)

@@ -16,7 +16,7 @@ import polars as pl
 from foundation_lab.formats.agents.conventions import MARKS, part_of
 from foundation_lab.formats.agents.model_calls import model_calls
 from foundation_lab.formats.agents.reparenting import reparent
-from foundation_lab.formats.agents.trees import Node, trees_of
+from foundation_lab.formats.agents.trees import SpanNode, trees_of
 from foundation_lab.formats.schema import CALL
 from foundation_lab.recording.traces.agents import AGENT, KINDS, MODEL
 
@@ -63,7 +63,7 @@ def may_have_agents(rows: pl.DataFrame) -> pl.Series:
     return is_marked & (rows["event"] == CALL)
 
 
-def _remove_workflows(nodes: list[Node]) -> None:
+def _remove_workflows(nodes: list[SpanNode]) -> None:
     """Take the part from spans that are marked as agents, but only ever start other agents."""
     roles_below: dict[str, set[str]] = defaultdict(set)
     for node in nodes:
@@ -75,7 +75,7 @@ def _remove_workflows(nodes: list[Node]) -> None:
             node.part = None
 
 
-def _name_failed_models(nodes: list[Node]) -> None:
+def _name_failed_models(nodes: list[SpanNode]) -> None:
     """Give a failed call the name of the model that answers its agent, if only one fits.
 
     OpenInference takes the name from the answer, where it has a date: ``small-2026-03-02``. A
@@ -98,7 +98,7 @@ def _name_failed_models(nodes: list[Node]) -> None:
             node.part = part._replace(name=fitting[0])
 
 
-def _service_names(nodes: list[Node], spans: pl.DataFrame) -> dict[tuple[str, str], str]:
+def _service_names(nodes: list[SpanNode], spans: pl.DataFrame) -> dict[tuple[str, str], str]:
     """Return the service for each role and name. A name that is taken gets its role as a prefix."""
     owned = pl.Series([node.row for node in nodes if node.owner()], dtype=pl.Int64)
     others = spans.select("service").filter(~pl.int_range(pl.len()).is_in(owned.implode()))
@@ -117,7 +117,7 @@ def _service_names(nodes: list[Node], spans: pl.DataFrame) -> dict[tuple[str, st
     return names
 
 
-def _remove_wrappers(nodes: list[Node]) -> list[Node]:
+def _remove_wrappers(nodes: list[SpanNode]) -> list[SpanNode]:
     """Turn the spans of models around other such spans into steps of the caller; return them."""
     wrappers = [outer for node in nodes if node.is_model and (outer := node.outer_model())]
     for wrapper in wrappers:
@@ -125,7 +125,7 @@ def _remove_wrappers(nodes: list[Node]) -> list[Node]:
     return wrappers
 
 
-def _services(nodes: list[Node], names: Mapping[tuple[str, str], str]) -> dict[int, str]:
+def _services(nodes: list[SpanNode], names: Mapping[tuple[str, str], str]) -> dict[int, str]:
     """Return the service of each row that belongs to an agent, a tool or a model."""
     return {
         node.row: names[owner.part.role, owner.part.name]
@@ -134,7 +134,7 @@ def _services(nodes: list[Node], names: Mapping[tuple[str, str], str]) -> dict[i
     }
 
 
-def _kinds(nodes: list[Node], wrappers: list[Node]) -> dict[int, str]:
+def _kinds(nodes: list[SpanNode], wrappers: list[SpanNode]) -> dict[int, str]:
     """Return the kind of each row whose tracer has given it another."""
     parts = {node.row: node.part.role for node in nodes if node.part}
     # The HTTP requests of a model's client are that model's work, not calls of a further service.
@@ -143,7 +143,7 @@ def _kinds(nodes: list[Node], wrappers: list[Node]) -> dict[int, str]:
     return parts | {node.row: "internal" for node in (*attempts, *steps, *wrappers)}
 
 
-def _is_function_marked_as_server(node: Node) -> bool:
+def _is_function_marked_as_server(node: SpanNode) -> bool:
     """Return whether a span has the kind ``server`` without a client, as in the library of A2A."""
     parent = node.parent
     if node.part or node.kind != "server" or parent is None or parent.process != node.process:

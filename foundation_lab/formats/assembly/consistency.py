@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
     from pathlib import Path
 
-    from foundation_lab.formats.contents import Contents, Timing
+    from foundation_lab.formats.contents import Contents, TimeColumns
 
 SECOND: Final = 10**9
 
@@ -72,7 +72,7 @@ def check_times(first: Path, contents: Contents) -> None:
     """
     if contents.is_export:  # an exported recording has exact times, however round they are
         return
-    parts: dict[Timing | None, list[pl.DataFrame]] = defaultdict(list)
+    parts: dict[TimeColumns | None, list[pl.DataFrame]] = defaultdict(list)
     for frame, timing in zip(contents.frames, contents.timings, strict=True):
         if len(frame) and (frame["event"] == CALL).any():
             parts[timing].append(frame.select("start", "end", "outcome"))
@@ -120,7 +120,7 @@ def role_by_order(logged: pl.Series, durations: pl.Series) -> str | None:
 # -- Durations and order ---------------------------------------------------------------------------
 
 
-def _doubts_about_times(calls: pl.DataFrame, timing: Timing | None) -> Iterator[str]:
+def _doubts_about_times(calls: pl.DataFrame, timing: TimeColumns | None) -> Iterator[str]:
     durations = calls["end"] - calls["start"]
     logs_ends = timing is not None and timing.start is None
     logged = calls["end" if logs_ends else "start"]
@@ -135,7 +135,7 @@ def _doubts_about_times(calls: pl.DataFrame, timing: Timing | None) -> Iterator[
         yield doubt
 
 
-def _too_coarse(durations: pl.Series, timing: Timing | None) -> str | None:
+def _too_coarse(durations: pl.Series, timing: TimeColumns | None) -> str | None:
     if len(durations) < _MANY or not _are_whole_seconds(durations):
         return None
     remedy = "log timestamps with sub-second precision"
@@ -153,7 +153,9 @@ def _too_coarse(durations: pl.Series, timing: Timing | None) -> str | None:
     return None
 
 
-def _longer_than_log(logged: pl.Series, durations: pl.Series, timing: Timing | None) -> str | None:
+def _longer_than_log(
+    logged: pl.Series, durations: pl.Series, timing: TimeColumns | None
+) -> str | None:
     period = int(logged.to_frame().select(pl.all().max() - pl.all().min()).item())
     file_states_unit = timing is None or timing.unit is None
     are_few = len(durations) < _MANY
@@ -174,7 +176,7 @@ def _longer_than_log(logged: pl.Series, durations: pl.Series, timing: Timing | N
     )
 
 
-def _out_of_order(logged: pl.Series, durations: pl.Series, timing: Timing) -> str | None:
+def _out_of_order(logged: pl.Series, durations: pl.Series, timing: TimeColumns) -> str | None:
     """Return a doubt if the lines are out of order, but another reading puts them in order.
 
     Disorder alone shows nothing, and neither do logged times in order: files get sorted and joined.
@@ -224,7 +226,7 @@ def _text(nanoseconds: float) -> str:
 # -- Children and parents --------------------------------------------------------------------------
 
 
-def _exchanged_times(pairs: pl.DataFrame, timing: Timing) -> str | None:
+def _exchanged_times(pairs: pl.DataFrame, timing: TimeColumns) -> str | None:
     """Return a doubt if the children would fit with starts read as ends, or the reverse."""
     heading = timing.start or timing.time or ""
     names_its_role = any(word in heading.lower() for word in ("start", "end", "finish"))

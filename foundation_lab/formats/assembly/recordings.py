@@ -60,7 +60,7 @@ _UNTIMED: Final = (_DURATION.is_null() & ~HAS_FAILED).sum() * (_DURATION.count()
 """The successes without a duration. If no request has one, there is no latency to be wrong."""
 
 
-class Tally(msgspec.Struct):
+class RowTotals(msgspec.Struct):
     """What the assembly found out about all rows.
 
     Attributes:
@@ -98,7 +98,7 @@ def recording_of(files: Sequence[Path], contents: Contents) -> Recording:
     repeated, rows = found - len(rows), with_agents(rows)
     ordering.sort(rows)
     rows = completed(files[0], rows, origin, contents)
-    tally = Tally(origin, rows["time"][-1], repeated, rates)
+    tally = RowTotals(origin, rows["time"][-1], repeated, rates)
     return described([imported_part(rows)], files, contents, tally)
 
 
@@ -143,7 +143,7 @@ def described(
     parts: list[Part],
     files: Sequence[Path],
     contents: Contents,
-    tally: Tally,
+    tally: RowTotals,
     keep_alive: object = None,
 ) -> Recording:
     """Return the recording of finished parts, with the notes on what was understood."""

@@ -14,7 +14,7 @@ from typing import Final
 import numpy as np
 import polars as pl
 
-from foundation_lab.formats.assembly.recordings import Tally, described, origin_of, require_rows
+from foundation_lab.formats.assembly.recordings import RowTotals, described, origin_of, require_rows
 from foundation_lab.formats.contents import Contents
 from foundation_lab.formats.samples.joining import joined
 from foundation_lab.formats.schema import SAMPLE
@@ -46,7 +46,7 @@ def recording_of_samples(files: Sequence[Path], contents: Contents) -> Recording
         if name == "value" or rows[name].count():
             fields[name] = rows.drop_in_place(name).gather(order)
     table = pl.DataFrame([fields[name] for name in _FIELDS if name in fields])
-    tally = Tally(origin, times[-1], 0, Counter())
+    tally = RowTotals(origin, times[-1], 0, Counter())
     return described([SamplesPart(times, table)], files, contents, tally)
 
 

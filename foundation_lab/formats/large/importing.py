@@ -13,13 +13,13 @@ import polars as pl
 
 from foundation_lab.errors import TooLarge
 from foundation_lab.formats.assembly.ordering import joined
-from foundation_lab.formats.assembly.recordings import Tally, described, origin_of, require_rows
+from foundation_lab.formats.assembly.recordings import RowTotals, described, origin_of, require_rows
 from foundation_lab.formats.large import slices
 from foundation_lab.formats.large.agent_traces import restaged
 from foundation_lab.formats.large.chunks import chunks_of
 from foundation_lab.formats.large.estimate import bytes_text, total
 from foundation_lab.formats.large.staging import moved, stage, written
-from foundation_lab.formats.large.workers import PER_WORKER, Workers
+from foundation_lab.formats.large.workers import PER_WORKER, ChunkWorkers
 from foundation_lab.formats.recognition import HEAD
 from foundation_lab.output.memory import free_bytes
 from foundation_lab.output.progress import Progress
@@ -35,7 +35,7 @@ if TYPE_CHECKING:
     from foundation_lab.formats.contents import Contents
     from foundation_lab.formats.large.chunks import Chunk
     from foundation_lab.formats.large.estimate import Size
-    from foundation_lab.formats.large.staging import Reading, Staged
+    from foundation_lab.formats.large.staging import ChunkFacts, Staged
     from foundation_lab.formats.large.workers import Execution, Result
     from foundation_lab.formats.options import Options
     from foundation_lab.formats.sources import File
@@ -92,7 +92,7 @@ class LargeImport:
                 for chunk in chunks_of(file, size, self._options, self._folder)
             ]
             largest = self._require_room(chunks)
-            with Workers(self._execution, largest) as workers:
+            with ChunkWorkers(self._execution, largest) as workers:
                 return self._assembled(workers, *self._staged(workers, chunks))
         except BaseException:
             self._remove()
@@ -129,7 +129,9 @@ class LargeImport:
             )
         return needed
 
-    def _staged(self, workers: Workers, chunks: list[Chunk]) -> tuple[list[Path], list[Staged]]:
+    def _staged(
+        self, workers: ChunkWorkers, chunks: list[Chunk]
+    ) -> tuple[list[Path], list[Staged]]:
         """Read all chunks; return the files that were not left out, and the staged rows."""
         contents, folder = self.contents, self._folder / "staged"
         folder.mkdir()
@@ -152,12 +154,14 @@ class LargeImport:
             staged.append(written(samples, folder / "samples.parquet"))
         return files, staged
 
-    def _agreed_results(self, workers: Workers, chunks: list[Chunk], folder: Path) -> list[Reading]:
+    def _agreed_results(
+        self, workers: ChunkWorkers, chunks: list[Chunk], folder: Path
+    ) -> list[ChunkFacts]:
         """Read each chunk until it was read with what all chunks of its file have shown."""
         known = {chunk.file: _knowledge_of(chunk) for chunk in chunks if not chunk.is_continued}
-        results: dict[int, Reading] = {}
+        results: dict[int, ChunkFacts] = {}
 
-        def step(number: int) -> Callable[[], Reading]:
+        def step(number: int) -> Callable[[], ChunkFacts]:
             chunk, own_folder = chunks[number], folder / str(number)
             so_far = known[chunk.file].copy()
             return partial(stage, chunk, self._options, self._new, own_folder, so_far)
@@ -194,7 +198,9 @@ class LargeImport:
                 "of these options explicitly",
             )
 
-    def _assembled(self, workers: Workers, files: list[Path], staged: list[Staged]) -> Recording:
+    def _assembled(
+        self, workers: ChunkWorkers, files: list[Path], staged: list[Staged]
+    ) -> Recording:
         contents = self.contents
         require_rows(files, contents, len(staged))
         staged, repeated = restaged(staged, self._folder / "staged" / "agents")
@@ -212,7 +218,7 @@ class LargeImport:
         linked = list(_with_bar(workers, steps, "link", len(steps)))
         for each in linked:
             contents.merge(each.contents, str)
-        tally = Tally(
+        tally = RowTotals(
             origin,
             until=linked[-1].until,
             repeated=repeated + sum(each.repeated for each in ordered),
@@ -220,7 +226,7 @@ class LargeImport:
         )
         return described([each.part for each in linked], files, contents, tally, keep_alive=self)
 
-    def _ordered(self, workers: Workers, staged: list[Staged]) -> list[slices.Ordered]:
+    def _ordered(self, workers: ChunkWorkers, staged: list[Staged]) -> list[slices.Ordered]:
         selection = self.contents.selection
         outside = selection.traces_outside(
             pl.concat([scan(e.path) for e in staged], how="diagonal")
@@ -236,7 +242,7 @@ class LargeImport:
         return ordered
 
     def _shared(
-        self, workers: Workers, ordered: list[slices.Ordered], offsets: list[int], first: Path
+        self, workers: ChunkWorkers, ordered: list[slices.Ordered], offsets: list[int], first: Path
     ) -> pl.DataFrame:
         """Return the rows that several slices need."""
         traces = slices.bridging_traces(ordered)
@@ -275,7 +281,7 @@ def _knowledge_of(chunk: Chunk) -> Knowledge:
 
 
 def _outdated(
-    chunks: list[Chunk], results: list[Reading], known: dict[File, Knowledge]
+    chunks: list[Chunk], results: list[ChunkFacts], known: dict[File, Knowledge]
 ) -> list[int]:
     """Tell each file where the earlier ones end; return the chunks that must be read again."""
     numbers, last_end = [], None
@@ -288,7 +294,7 @@ def _outdated(
     return numbers
 
 
-def _lines_above(chunks: list[Chunk], results: list[Reading], number: int) -> int:
+def _lines_above(chunks: list[Chunk], results: list[ChunkFacts], number: int) -> int:
     """Return the lines of its file that come before a chunk."""
     first = number
     while chunks[first].is_continued:
@@ -296,7 +302,7 @@ def _lines_above(chunks: list[Chunk], results: list[Reading], number: int) -> in
     return sum(result.lines for result in results[first:number])
 
 
-def _refuse(chunks: list[Chunk], results: list[Reading], number: int) -> None:
+def _refuse(chunks: list[Chunk], results: list[ChunkFacts], number: int) -> None:
     """Raise the problem of a chunk, with the line that it has in the whole file."""
     problem, lines = results[number].problem, _lines_above(chunks, results, number)
     if problem is not None:
@@ -304,7 +310,7 @@ def _refuse(chunks: list[Chunk], results: list[Reading], number: int) -> None:
 
 
 def _with_bar(
-    workers: Workers, steps: Iterable[Callable[[], Result]], verb: str, count: int
+    workers: ChunkWorkers, steps: Iterable[Callable[[], Result]], verb: str, count: int
 ) -> Iterator[Result]:
     with Progress(f"import: {verb}", "parts") as bar:
         for done, result in enumerate(workers.each(steps), start=1):

@@ -49,7 +49,7 @@ class Staged(NamedTuple):
 
 
 @dataclass
-class Reading:
+class ChunkFacts:
     """What a chunk had.
 
     Attributes:
@@ -78,7 +78,7 @@ class Reading:
 
 def stage(
     chunk: Chunk, options: Options, new: Callable[[], Contents], folder: Path, known: Knowledge
-) -> Reading:
+) -> ChunkFacts:
     """Read a chunk into contents from `new`, and write its rows into an empty folder.
 
     Raises:
@@ -86,7 +86,7 @@ def stage(
     """
     shutil.rmtree(folder, ignore_errors=True)  # the chunk may have been read before
     folder.mkdir()
-    reading = Reading(new())
+    reading = ChunkFacts(new())
     chunk.require_same_file()
     try:
         _Stager(chunk, options, new, folder, known, reading).read()
@@ -124,7 +124,7 @@ class _Stager:
     new: Callable[[], Contents]
     folder: Path
     known: Knowledge
-    result: Reading
+    result: ChunkFacts
 
     def read(self) -> None:
         chunk, contents = self.chunk, self.result.contents

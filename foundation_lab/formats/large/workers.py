@@ -39,7 +39,7 @@ class Execution:
         return bool(self.workers) or self.executor is not None
 
 
-class Workers:
+class ChunkWorkers:
     """Runs functions until the end of its ``with`` block; the user's executor stays open.
 
     Args:

@@ -1,7 +1,7 @@
 """Some keys of JSON objects as columns. Nested keys become headings such as ``request.uri``.
 
-Blocks of lines with known keys are decoded by their `Layout`. Other blocks, such as the first or
-one with a damaged line, are decoded in full.
+Blocks of lines with known keys are decoded by their `JsonLayout`. Other blocks, such as the first
+or one with a damaged line, are decoded in full.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ import polars as pl
 from foundation_lab.formats.attributes import json_texts
 from foundation_lab.formats.documents import documents
 from foundation_lab.formats.last_lines import is_cut_off
-from foundation_lab.formats.logs.json_layout import FEW_TEXTS, Layout, Seen
+from foundation_lab.formats.logs.json_layout import FEW_TEXTS, JsonLayout, KeyHistory
 from foundation_lab.formats.logs.lines import LINE, blocks
 from foundation_lab.formats.tabular import tempo
 from foundation_lab.formats.tabular.further_columns import further_heading
@@ -73,7 +73,7 @@ class JsonColumns:
         self._further = 0
         self._wanted = set(map(letters, wanted))
         self._prefixes = {name[:n] for name in self._wanted for n in range(1, len(name) + 1)}
-        self._seen = Seen()
+        self._seen = KeyHistory()
         self._has_spans = False
         self.first_keys = ""
 
@@ -111,7 +111,7 @@ class JsonColumns:
                 yield self._of_records(list(_records(path, lines, first, contents)))
                 first, layout = first + len(lines), None
                 with suppress(ValueError):
-                    layout = Layout(self._seen, _WRAPPING)
+                    layout = JsonLayout(self._seen, _WRAPPING)
         if layout is not None:
             yield _taken(layout, first)
 
@@ -123,7 +123,7 @@ class JsonColumns:
         lines = pl.Series(LINE, [line for line, _ in found])
         return _frame(lines, self._columns(records, "", self._seen))
 
-    def _columns(self, records: list[_Record], above: str, seen: Seen) -> Iterator[pl.Series]:
+    def _columns(self, records: list[_Record], above: str, seen: KeyHistory) -> Iterator[pl.Series]:
         for key in dict.fromkeys(chain.from_iterable(records)):
             name = letters(above + key)
             if key not in seen.keys:
@@ -150,18 +150,20 @@ class JsonColumns:
                 below.heading = further_heading(above + key)
                 yield _series(below.heading, values, types, is_further=True)
 
-    def _first_seen(self, above: str, key: str) -> Seen:
+    def _first_seen(self, above: str, key: str) -> KeyHistory:
         """Return whether a new key is read for a role, for an attribute, or not at all."""
         name = letters(above + key)
         if not letters(key):
-            return Seen(is_skipped=True)
+            return KeyHistory(is_skipped=True)
         if self._has_spans and name in {*_OF_SPANS, "resource"}:
-            return Seen(is_further=True)
+            return KeyHistory(is_further=True)
         is_further = name not in self._wanted and self._attributes.wants_field(above + key)
         self._further += is_further
         if is_further and self._further > _MOST_FURTHER:
             is_further = self._attributes.wants_surplus(above + key)
-        return Seen(is_skipped=not is_further and name not in self._prefixes, is_further=is_further)
+        return KeyHistory(
+            is_skipped=not is_further and name not in self._prefixes, is_further=is_further
+        )
 
 
 def _are_keys_of_span(keys: Iterable[str]) -> bool:
@@ -173,7 +175,7 @@ def _are_keys_of_span(keys: Iterable[str]) -> bool:
     return "spanattributes" in names or ((is_of_console or has_parent) and not is_record)
 
 
-def _taken(layout: Layout, first: int) -> pl.DataFrame:
+def _taken(layout: JsonLayout, first: int) -> pl.DataFrame:
     """Return the rows that a layout has collected, from some line on."""
     lines = pl.int_range(first, first + layout.rows, eager=True).alias(LINE)
     columns = (

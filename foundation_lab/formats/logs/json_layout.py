@@ -24,7 +24,7 @@ _MOST_KEYS: Final = 300
 
 
 @dataclass
-class Seen:
+class KeyHistory:
     """What earlier lines had under one key.
 
     Attributes:
@@ -41,10 +41,10 @@ class Seen:
     is_further: bool = False
     types: set[type] = field(default_factory=set)
     texts: set[str] = field(default_factory=set)
-    keys: dict[str, Seen] = field(default_factory=dict)
+    keys: dict[str, KeyHistory] = field(default_factory=dict)
 
 
-class Layout:
+class JsonLayout:
     """Collects the values of lines like those that were seen.
 
     Args:
@@ -58,7 +58,7 @@ class Layout:
         ValueError: No type describes the lines, or msgspec cannot use a key as a name.
     """
 
-    def __init__(self, seen: Seen, wrapping: Container[str | None]) -> None:
+    def __init__(self, seen: KeyHistory, wrapping: Container[str | None]) -> None:
         self._usual, self._any = (
             msgspec.json.Decoder(_type(seen, usual_texts=each)) for each in (True, False)
         )
@@ -80,7 +80,7 @@ class Layout:
         self.rows += len(objects)
         return True
 
-    def take(self) -> list[tuple[Seen, list[Any]]]:
+    def take(self) -> list[tuple[KeyHistory, list[Any]]]:
         """Remove and return the values of each column."""
         found = [(seen, self._values[path]) for path, seen in self._columns.items()]
         self._values, self.rows = {path: [] for path in self._columns}, 0
@@ -93,7 +93,7 @@ class Layout:
         return []
 
 
-def _type(seen: Seen, *, usual_texts: bool) -> type[msgspec.Struct]:
+def _type(seen: KeyHistory, *, usual_texts: bool) -> type[msgspec.Struct]:
     """Return the type of objects with the keys and types that were seen, or also their texts."""
     if len(seen.keys) > _MOST_KEYS or seen.heading:
         raise ValueError
@@ -110,7 +110,7 @@ def _type(seen: Seen, *, usual_texts: bool) -> type[msgspec.Struct]:
     return msgspec.defstruct("Keys", fields, forbid_unknown_fields=True, gc=False)
 
 
-def _columns(seen: Seen, above: str) -> Iterator[tuple[str, Seen]]:
+def _columns(seen: KeyHistory, above: str) -> Iterator[tuple[str, KeyHistory]]:
     """Yield the keys that are read, each with the path of its attribute."""
     for number, below in enumerate(seen.keys.values()):
         if below.heading:

@@ -18,7 +18,7 @@ from collections import defaultdict
 from decimal import Decimal
 from typing import TYPE_CHECKING, Final
 
-from foundation_lab.formats.samples.parts import UNNAMED, Source, pairs_of
+from foundation_lab.formats.samples.parts import UNNAMED, SampleSource, pairs_of
 from foundation_lab.units.clock import LATEST
 
 if TYPE_CHECKING:
@@ -84,7 +84,7 @@ def read_exposition(path: Path, text: bytes, contents: Contents) -> None:
             labels,
             [default if time is None else time for time, _ in own],
             _with_markers(values) if is_dump else values,
-            source=Source(path, "answer" if is_query or is_dump else "export", str(answer)),
+            source=SampleSource(path, "answer" if is_query or is_dump else "export", str(answer)),
             dated=bool(stated),
             process=() if stated else pairs_of({"file": str(path)}),  # scrapes of several targets
         )

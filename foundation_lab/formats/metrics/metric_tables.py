@@ -14,7 +14,7 @@ import polars as pl
 
 from foundation_lab.errors import InvalidFile
 from foundation_lab.formats.contents import name_of
-from foundation_lab.formats.samples.parts import Source
+from foundation_lab.formats.samples.parts import SampleSource
 from foundation_lab.formats.tabular.call_tables import (
     has_number,
     instants_of,
@@ -83,7 +83,7 @@ def read_metric_table(table: Table, options: Options, contents: Contents) -> Non
     """
     # Only headings with labels show that a table has the series of Prometheus.
     has_selectors = any(map(_SELECTOR.fullmatch, table.headings))
-    source = Source(table.path, "table" if has_selectors else "export")
+    source = SampleSource(table.path, "table" if has_selectors else "export")
     counts = Counter(each for each in table.headings if each.strip())
     repeated = {each for each, n in counts.items() if n > 1 and not find([each], TIME_HEADINGS)}
     headings = [  # series from different queries may have the same title

@@ -20,7 +20,7 @@ import msgspec
 import numpy as np
 
 from foundation_lab.formats.otlp_values import Attributes, plain
-from foundation_lab.formats.samples.parts import Source, pairs_of
+from foundation_lab.formats.samples.parts import SampleSource, pairs_of
 from foundation_lab.recording.metrics.prometheus_names import metric_name, target_labels
 from foundation_lab.units.clock import LATEST
 
@@ -94,7 +94,7 @@ def read_metric(
     service, target = resource.get("service.name"), target_labels(resource)
     kind = "counter" if data.is_monotonic else "gauge" if metric.gauge else "other"
     alias = metric_name(metric.name, metric.unit or "", kind)
-    source, process = Source(path, "export"), pairs_of(resource)
+    source, process = SampleSource(path, "export"), pairs_of(resource)
     for point in data.data_points or ():
         if not 0 < point.time_unix_nano <= LATEST:
             raise ValueError(f"{metric.name}: a data point has no timestamp")

@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any, Final
 import msgspec
 
 from foundation_lab.formats.documents import documents
-from foundation_lab.formats.samples.parts import UNNAMED, Source
+from foundation_lab.formats.samples.parts import UNNAMED, SampleSource
 from foundation_lab.units.clock import LATEST
 
 if TYPE_CHECKING:
@@ -58,7 +58,7 @@ def read_prometheus(path: Path, text: bytes, contents: Contents) -> None:
             contents.skip(path, position, f"result type {data.result_type} contains no time series")
             continue
         # The vectors in a file are the steps of one period.
-        source = Source(path, "answer", position if data.result_type == "matrix" else "")
+        source = SampleSource(path, "answer", position if data.result_type == "matrix" else "")
         for number, raw in enumerate(data.result, start=1):
             where = f"{position}, series {number}"
             with contents.skipping(path, where):
@@ -72,12 +72,12 @@ def read_listed_series(path: Path, text: bytes, contents: Contents) -> None:
     for position, series in documents(path, text, _Series, contents):
         is_export = series.timestamps is not None
         is_whole_file = is_export or series.values is None
-        source = Source(path, "answer", "" if is_whole_file else position.rpartition(",")[0])
+        source = SampleSource(path, "answer", "" if is_whole_file else position.rpartition(",")[0])
         _add(series, source, position, contents, nan_is_stale=is_export)
 
 
 def _add(
-    series: _Series, source: Source, where: str, contents: Contents, *, nan_is_stale: bool
+    series: _Series, source: SampleSource, where: str, contents: Contents, *, nan_is_stale: bool
 ) -> None:
     labels = dict(series.metric)
     name = labels.pop("__name__", UNNAMED)

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from pathlib import Path
 
     from foundation_lab.formats.contents import Contents
-    from foundation_lab.formats.samples.parts import Pairs, Part, Source
+    from foundation_lab.formats.samples.parts import Pairs, SamplePart, SampleSource
 
 Group = TypeVar("Group")
 
@@ -35,14 +35,16 @@ _IDENTIFYING: Final = (
 """The attributes that are tried first as labels of processes, the most readable first."""
 
 
-def kept_apart(parts: Sequence[Part], contents: Contents) -> list[Part]:
+def kept_apart(parts: Sequence[SamplePart], contents: Contents) -> list[SamplePart]:
     """Return the parts with the names and labels that distinguish them; `contents` gets notes."""
     _warn_of_lookalikes(parts, contents)
     named = _named_by_file(parts, contents)
     return _labelled(_labelled(named, "process", contents), "counter", contents)
 
 
-def grouped(parts: Iterable[Part], key: Callable[[Part], Group]) -> dict[Group, list[Part]]:
+def grouped(
+    parts: Iterable[SamplePart], key: Callable[[SamplePart], Group]
+) -> dict[Group, list[SamplePart]]:
     """Return parts by a key, in the order of their first occurrence."""
     groups = defaultdict(list)
     for part in parts:
@@ -50,12 +52,12 @@ def grouped(parts: Iterable[Part], key: Callable[[Part], Group]) -> dict[Group, 
     return groups
 
 
-def by_series(parts: Iterable[Part]) -> list[list[Part]]:
+def by_series(parts: Iterable[SamplePart]) -> list[list[SamplePart]]:
     """Return the parts of each series."""
     return list(grouped(parts, lambda part: (part.key.metric, part.key.labels)).values())
 
 
-def contradict(first: Part, second: Part) -> bool:
+def contradict(first: SamplePart, second: SamplePart) -> bool:
     """Return whether two parts have different samples in the period that both cover."""
     (begin, end), (other_begin, other_end) = first.period, second.period
     shared = max(begin, other_begin), min(end, other_end)
@@ -65,7 +67,7 @@ def contradict(first: Part, second: Part) -> bool:
 # -- Labels that look alike ------------------------------------------------------------------------
 
 
-def _warn_of_lookalikes(parts: Sequence[Part], contents: Contents) -> None:
+def _warn_of_lookalikes(parts: Sequence[SamplePart], contents: Contents) -> None:
     """Warn once for each label that has spellings which differ only invisibly."""
     keys = (part.key for part in reversed(parts))
     files = {pair: k.source.path for k in keys for pair in (("__name__", k.metric), *k.labels)}
@@ -100,7 +102,7 @@ def _line_of(value: str, path: Path) -> str:
 # -- Answers to expressions, which have no name ----------------------------------------------------
 
 
-def _named_by_file(parts: Sequence[Part], contents: Contents) -> list[Part]:
+def _named_by_file(parts: Sequence[SamplePart], contents: Contents) -> list[SamplePart]:
     """Name the series of answers after their files, unless they can be of one expression."""
     unnamed = (p for p in parts if p.key.metric == UNNAMED and p.key.source.kind == "answer")
     answers = grouped(unnamed, lambda part: part.key.source)
@@ -122,17 +124,19 @@ def _named_by_file(parts: Sequence[Part], contents: Contents) -> list[Part]:
     ]
 
 
-def _period(parts: Sequence[Part]) -> tuple[int, int]:
+def _period(parts: Sequence[SamplePart]) -> tuple[int, int]:
     begins, ends = zip(*(part.period for part in parts), strict=True)
     return min(begins), max(ends)
 
 
-def _differ(earlier: Sequence[Part], later: Sequence[Part]) -> bool:
+def _differ(earlier: Sequence[SamplePart], later: Sequence[SamplePart]) -> bool:
     shared = _period(later)[0], min(_period(earlier)[1], _period(later)[1])
     return _samples_in(earlier, *shared) != _samples_in(later, *shared)
 
 
-def _samples_in(parts: Sequence[Part], begin: int, end: int) -> set[tuple[Pairs, bytes, bytes]]:
+def _samples_in(
+    parts: Sequence[SamplePart], begin: int, end: int
+) -> set[tuple[Pairs, bytes, bytes]]:
     """Return the samples of a period in a form that can be compared."""
     found = set()
     for part in parts:
@@ -143,7 +147,7 @@ def _samples_in(parts: Sequence[Part], begin: int, end: int) -> set[tuple[Pairs,
     return found
 
 
-def _names_of(sources: Iterable[Source]) -> dict[Source, str]:
+def _names_of(sources: Iterable[SampleSource]) -> dict[SampleSource, str]:
     """Return the names of the files as names of metrics; repeated ones are numbered."""
     stems = {source: _stem(source) for source in sources}
     totals, seen = Counter(stems.values()), Counter[str]()
@@ -154,7 +158,7 @@ def _names_of(sources: Iterable[Source]) -> dict[Source, str]:
     return names
 
 
-def _stem(source: Source) -> str:
+def _stem(source: SampleSource) -> str:
     words = re.findall(r"[a-zA-Z0-9]+", source.path.name.lstrip(".").split(".")[0])
     return "_".join(words if words and words[0][0].isalpha() else ["answer", *words])
 
@@ -163,14 +167,14 @@ def _stem(source: Source) -> str:
 
 
 def _labelled(
-    parts: list[Part], field: Literal["process", "counter"], contents: Contents
-) -> list[Part]:
+    parts: list[SamplePart], field: Literal["process", "counter"], contents: Contents
+) -> list[SamplePart]:
     """Add attributes in a field of the keys to the labels, where writers run at the same time.
 
     All series of a job get the same labels of processes, so that rules can match them.
     """
 
-    def scope(part: Part) -> object:
+    def scope(part: SamplePart) -> object:
         labels = dict(part.key.labels)
         of_job = labels.get("job"), labels.get("instance")
         return of_job if field == "process" else (part.key.metric, part.key.labels)
@@ -198,7 +202,7 @@ def _label_value(name: str, value: str) -> str:
     return hashlib.sha256(value.encode()).hexdigest()[:8] if is_private(name) else value
 
 
-def _distinguishing(series: Iterable[Sequence[Part]], field: str) -> list[str]:
+def _distinguishing(series: Iterable[Sequence[SamplePart]], field: str) -> list[str]:
     """Return few attributes by which all writers of a series differ if their periods overlap."""
     chosen: list[str] = []
     for parts in series:
@@ -207,9 +211,9 @@ def _distinguishing(series: Iterable[Sequence[Part]], field: str) -> list[str]:
     return chosen
 
 
-def _unresolved(parts: Sequence[Part], field: str, chosen: Collection[str]) -> set[str]:
+def _unresolved(parts: Sequence[SamplePart], field: str, chosen: Collection[str]) -> set[str]:
     """Return the differences of two concurrent writers that the chosen attributes leave equal."""
-    writers: dict[Pairs, list[Part]] = grouped(parts, lambda part: getattr(part.key, field))
+    writers: dict[Pairs, list[SamplePart]] = grouped(parts, lambda part: getattr(part.key, field))
     latest: dict[Pairs, tuple[int, Pairs]] = {}
     for (begin, end), writer in sorted((_period(own), writer) for writer, own in writers.items()):
         labels = tuple(pair for pair in writer if pair[0] in chosen)
@@ -219,5 +223,5 @@ def _unresolved(parts: Sequence[Part], field: str, chosen: Collection[str]) -> s
     return set()
 
 
-def _with_key(part: Part, **changes: object) -> Part:
+def _with_key(part: SamplePart, **changes: object) -> SamplePart:
     return msgspec.structs.replace(part, key=part.key._replace(**changes))  # type: ignore[arg-type]

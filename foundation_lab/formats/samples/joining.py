@@ -10,15 +10,15 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.formats.samples.identity import by_series, contradict, grouped, kept_apart
-from foundation_lab.formats.samples.parts import UNNAMED, Part
-from foundation_lab.formats.samples.staleness import Downloads, Schedule
+from foundation_lab.formats.samples.parts import UNNAMED, SamplePart
+from foundation_lab.formats.samples.staleness import Downloads, SampleTimes
 from foundation_lab.recording.texts.secrets import column_without_secrets
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
     from foundation_lab.formats.contents import Contents
-    from foundation_lab.formats.samples.parts import Source, Times
+    from foundation_lab.formats.samples.parts import SampleSource, Times
 
 _AT_MISSING_STEP: Final = "series that end or pause, and are stale from their first missing step"
 _AFTER_INTERVAL: Final = (
@@ -38,7 +38,7 @@ _CUT_OFF: Final = (
 _CLASHES: Final = "values with the same metric, labels and time as another"
 
 
-def joined(parts: list[Part], contents: Contents) -> tuple[pl.DataFrame, pl.DataFrame]:
+def joined(parts: list[SamplePart], contents: Contents) -> tuple[pl.DataFrame, pl.DataFrame]:
     """Return the names of all series, and their samples, series by series.
 
     The column ``series`` of a sample is a row of the names. `contents` gets the notes. To save
@@ -64,21 +64,21 @@ def joined(parts: list[Part], contents: Contents) -> tuple[pl.DataFrame, pl.Data
     )
 
 
-def _series(parts: Sequence[Part], contents: Contents) -> list[tuple[Part, Times]]:
+def _series(parts: Sequence[SamplePart], contents: Contents) -> list[tuple[SamplePart, Times]]:
     """Return the result of `_joined` for each series."""
     parts = kept_apart(parts, contents)
     of_series = by_series(parts)
     _check_overlaps(of_series, contents)
     downloads = Downloads(parts)
     schedules = {
-        source: Schedule(own, downloads)
+        source: SampleTimes(own, downloads)
         for source, own in grouped(parts, lambda part: part.key.source).items()
         if source.kind != "export"
     }
     return [_joined(own, schedules, contents) for own in of_series]
 
 
-def _check_overlaps(series: Sequence[Sequence[Part]], contents: Contents) -> None:
+def _check_overlaps(series: Sequence[Sequence[SamplePart]], contents: Contents) -> None:
     """Warn if answers have a series for the same period with different samples."""
     for parts in (each for each in series if len(each) > 1):
         answers = sorted(
@@ -96,8 +96,8 @@ def _check_overlaps(series: Sequence[Sequence[Part]], contents: Contents) -> Non
 
 
 def _joined(
-    parts: Sequence[Part], schedules: Mapping[Source, Schedule], contents: Contents
-) -> tuple[Part, Times]:
+    parts: Sequence[SamplePart], schedules: Mapping[SampleSource, SampleTimes], contents: Contents
+) -> tuple[SamplePart, Times]:
     """Return the parts of a series as one, and how long after each sample it is stale, or 0.
 
     If the series never is, the second result may be empty.
@@ -117,7 +117,7 @@ def _joined(
     return _ended(series, intervals[kept], schedules[last.key.source], contents)
 
 
-def _merged(parts: Sequence[Part], contents: Contents) -> tuple[Part, Times | slice]:
+def _merged(parts: Sequence[SamplePart], contents: Contents) -> tuple[SamplePart, Times | slice]:
     """Return the parts as one, and the positions of its samples among all of theirs."""
     first = parts[0]
     if len(parts) == 1 and not np.count_nonzero(first.times[1:] == first.times[:-1]):
@@ -133,12 +133,12 @@ def _merged(parts: Sequence[Part], contents: Contents) -> tuple[Part, Times | sl
     if first.key.source.kind == "answer":  # the periods of downloads overlap
         kept = kept[np.append(arr=True, values=~(is_same_time & is_same_value))]
     stale = np.concatenate([part.stale for part in parts])
-    return Part(first.key, times[kept], values[kept], stale[kept]), kept
+    return SamplePart(first.key, times[kept], values[kept], stale[kept]), kept
 
 
 def _ended(
-    series: Part, intervals: Times, schedule: Schedule, contents: Contents
-) -> tuple[Part, Times]:
+    series: SamplePart, intervals: Times, schedule: SampleTimes, contents: Contents
+) -> tuple[SamplePart, Times]:
     """Return what `_joined` returns, for samples that were due at these intervals."""
     path, is_answer = series.key.source.path, series.key.source.kind == "answer"
     if not intervals.any():
@@ -161,7 +161,7 @@ def _ended(
     return msgspec.structs.replace(series, stale=stale), ends
 
 
-def _names(series: Sequence[Part]) -> pl.DataFrame:
+def _names(series: Sequence[SamplePart]) -> pl.DataFrame:
     """Return the metric, the labels and the alias of each series."""
     shown = _shown_values({value for each in series for _, value in each.key.labels})
     labels = (

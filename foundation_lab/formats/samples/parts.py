@@ -21,7 +21,7 @@ UNNAMED: Final = "value"
 """The name of a metric that has none, such as the result of ``rate(...)``."""
 
 
-class Source(NamedTuple):
+class SampleSource(NamedTuple):
     """An answer or a file with samples.
 
     Attributes:
@@ -52,14 +52,14 @@ class Key(NamedTuple):
 
     metric: str
     labels: Pairs
-    source: Source
+    source: SampleSource
     alias: str | None = None
     are_changes: bool = False
     process: Pairs = ()
     counter: Pairs = ()
 
 
-class Part(msgspec.Struct):
+class SamplePart(msgspec.Struct):
     """Samples in the order of their times, which are in nanoseconds; a stale marker is NaN."""
 
     key: Key
@@ -99,12 +99,12 @@ class GrowingPart:
         self._values += other._values
         self._stale += other._stale
 
-    def finished(self, key: Key) -> Part:
+    def finished(self, key: Key) -> SamplePart:
         """Return the part."""
         times = np.frombuffer(self._times, np.int64)
         values, stale = np.frombuffer(self._values), np.frombuffer(self._stale, np.bool_)
         order = times.argsort(kind="stable")
-        return Part(key, times[order], values[order], stale[order])
+        return SamplePart(key, times[order], values[order], stale[order])
 
 
 def pairs_of(attributes: Mapping[str, Any]) -> Pairs:

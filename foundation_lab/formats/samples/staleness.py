@@ -12,7 +12,7 @@ from typing import Final
 
 import numpy as np
 
-from foundation_lab.formats.samples.parts import UNNAMED, Part, Times
+from foundation_lab.formats.samples.parts import UNNAMED, SamplePart, Times
 
 LOOKBACK: Final = 300 * 10**9
 """The nanoseconds for which Prometheus uses a sample that no marker follows."""
@@ -33,17 +33,18 @@ class Downloads:
     Attributes:
         period: The times of the first and the last sample.
         longest: The length of the longest part.
-        intervals: The scrape intervals of targets, jobs and metrics; each `Schedule` adds its own.
+        intervals: The scrape intervals of targets, jobs and metrics; each `SampleTimes` adds its
+            own.
     """
 
-    def __init__(self, parts: Sequence[Part]) -> None:
+    def __init__(self, parts: Sequence[SamplePart]) -> None:
         begins, ends = zip(*(part.period for part in parts), strict=True)
         self.period: tuple[int, int] = min(begins), max(ends)
         self.longest = max(end - begin for begin, end in zip(begins, ends, strict=True))
         self.intervals: dict[object, int] = {}
 
 
-class Schedule:
+class SampleTimes:
     """When the series of one answer or table were expected to have samples.
 
     Args:
@@ -55,7 +56,7 @@ class Schedule:
         is_instant: Whether all samples have the same time.
     """
 
-    def __init__(self, parts: Sequence[Part], downloads: Downloads) -> None:
+    def __init__(self, parts: Sequence[SamplePart], downloads: Downloads) -> None:
         self._times = np.unique(np.concatenate([part.times for part in parts]))
         self._is_table = parts[0].key.source.kind == "table"
         self._downloads = downloads
@@ -65,7 +66,7 @@ class Schedule:
             if len(part.times) > _RUN and (interval := _own_intervals(part.times)[-1]):
                 downloads.intervals |= dict.fromkeys(_relations(part), int(interval))
 
-    def intervals(self, part: Part) -> Times:
+    def intervals(self, part: SamplePart) -> Times:
         """Return for each sample how much later the next one was due; 0 if that is unknown."""
         if self.is_instant or (self.step and part.key.metric == UNNAMED):
             return np.full(len(part.times), self.step)  # an expression has no raw samples
@@ -112,7 +113,7 @@ class Schedule:
         first, last = self._downloads.period
         return int(self._times[0]) - first, last - int(self._times[-1])
 
-    def _borrowed(self, part: Part) -> int:
+    def _borrowed(self, part: SamplePart) -> int:
         """Return the interval of a related series, if the few samples of a part fit it."""
         for relation in _relations(part):
             interval = self._downloads.intervals.get(relation)
@@ -137,14 +138,14 @@ def _fit(times: Times, interval: int) -> bool:
     return bool(np.all(np.abs(scrapes - scrapes.round()) <= _JITTER))
 
 
-def _relations(part: Part) -> tuple[object, ...]:
+def _relations(part: SamplePart) -> tuple[object, ...]:
     """Return what series with the same interval share: target, job or metric, the surest first."""
     labels = dict(part.key.labels)
     job = labels.get("job")
     return (job, labels.get("instance")), (job,), part.key.metric
 
 
-def _step(parts: Sequence[Part], times: Times) -> int:
+def _step(parts: Sequence[SamplePart], times: Times) -> int:
     """Return the step of a source with these distinct times, or 0."""
     step = int(np.gcd.reduce(np.diff(times)))
     if all(part.key.metric == UNNAMED for part in parts) and step in np.diff(times):

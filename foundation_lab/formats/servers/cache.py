@@ -32,7 +32,7 @@ OLDEST: Final = 7 * 86_400.0
 _OWN_NAME: Final = re.compile(r"[0-9a-f]{64}\.answer\w*")
 
 
-class Cache:
+class AnswerCache:
     """The folder in ``FOUNDATION_LAB_CACHE``; by default one in the user's cache."""
 
     def __init__(self) -> None:

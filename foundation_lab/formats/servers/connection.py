@@ -12,7 +12,7 @@ import msgspec
 
 from foundation_lab.errors import FoundationLabError, InvalidFile, with_tls_remedy
 from foundation_lab.formats.documents import failure_of
-from foundation_lab.formats.servers.cache import CACHE, Cache
+from foundation_lab.formats.servers.cache import CACHE, AnswerCache
 from foundation_lab.formats.servers.period import now
 from foundation_lab.output.http_logs import unlogged
 from foundation_lab.output.retry_after import retry_after
@@ -131,7 +131,7 @@ def address_of(source: object) -> httpx.URL:
     return address
 
 
-class Connection:
+class ServerApi:
     """The HTTP API of one server, open until the ``with`` block ends.
 
     Headers go to this server only: no redirect is followed, and a proxy from the environment is
@@ -159,7 +159,7 @@ class Connection:
             for word in (value, value.split()[-1])
             if len(word) >= SHORTEST_DISTINCTIVE or is_credential(name)  # not a tenant such as "1"
         ]
-        self._cache, self._reused, self._has_answered = Cache(), 0, False
+        self._cache, self._reused, self._has_answered = AnswerCache(), 0, False
         is_encrypted = address.scheme == "https"
         try:
             self._client = httpx.Client(

@@ -16,16 +16,16 @@ from foundation_lab.errors import InvalidFile, TooLarge, UnknownName
 from foundation_lab.formats.assembly.description import LISTED, totals
 from foundation_lab.formats.assembly.samples import recording_of_samples
 from foundation_lab.formats.contents import Contents
-from foundation_lab.formats.samples.parts import UNNAMED, Pairs, Source, pairs_of
+from foundation_lab.formats.samples.parts import UNNAMED, Pairs, SampleSource, pairs_of
 from foundation_lab.formats.servers.connection import (
-    Connection,
     Denied,
     Refused,
     RequestFailed,
+    ServerApi,
     address_of,
 )
 from foundation_lab.formats.servers.jaeger import Jaeger
-from foundation_lab.formats.servers.period import Period
+from foundation_lab.formats.servers.period import QueryPeriod
 from foundation_lab.formats.servers.prometheus import Prometheus
 from foundation_lab.output.memory import free_bytes
 from foundation_lab.output.progress import Progress
@@ -54,7 +54,7 @@ def name_of_server(url: object) -> str:
 
 def read_server(
     url: object,
-    period: Period,
+    period: QueryPeriod,
     *,
     metrics: Sequence[str],
     services: Sequence[str],
@@ -75,7 +75,7 @@ def read_server(
     """
     name = name_of_server(url)
     with (
-        Connection(url) as connection,
+        ServerApi(url) as connection,
         TemporaryDirectory(prefix="foundation-lab-", dir=scratch) as folder,
     ):
         server, file = _server_at(connection, services), Path(folder, name)
@@ -85,7 +85,7 @@ def read_server(
                     f"{connection.url} is a metrics server, so service does not apply. Select "
                     "services by label in metric instead."
                 )
-            _add_samples(server, period, metrics, Source(file, "answer"), contents)
+            _add_samples(server, period, metrics, SampleSource(file, "answer"), contents)
             recording, notes, problems = recording_of_samples([file], contents), [], []
         elif metrics:
             raise InvalidFile(
@@ -98,7 +98,7 @@ def read_server(
     return recording
 
 
-def _server_at(connection: Connection, services: Sequence[str]) -> Prometheus | Jaeger:
+def _server_at(connection: ServerApi, services: Sequence[str]) -> Prometheus | Jaeger:
     try:
         return Prometheus(connection)
     except (Refused, Denied) as first:
@@ -115,7 +115,11 @@ def _server_at(connection: Connection, services: Sequence[str]) -> Prometheus | 
 
 
 def _add_samples(
-    server: Prometheus, period: Period, metrics: Sequence[str], source: Source, contents: Contents
+    server: Prometheus,
+    period: QueryPeriod,
+    metrics: Sequence[str],
+    source: SampleSource,
+    contents: Contents,
 ) -> None:
     """Add the samples of selectors; a series that several of them match is added once."""
     url, path = server.connection.url, source.path
@@ -156,14 +160,14 @@ def _add_samples(
         raise InvalidFile(*(each.replace(str(path), url) for each in contents.skipped))
 
 
-def _why_empty(server: Prometheus, selector: str, period: Period) -> str:
+def _why_empty(server: Prometheus, selector: str, period: QueryPeriod) -> str:
     name, names = selector.partition("{")[0].strip(), server.names(period)
     if name and names and name not in names:
         return str(UnknownName.among("metric", name, names))
     return f"no samples {_text(period)}"
 
 
-def _write_traces(server: Jaeger, url: str, period: Period, file: Path) -> None:
+def _write_traces(server: Jaeger, url: str, period: QueryPeriod, file: Path) -> None:
     """Write one trace in each line, since they may be more than the memory holds."""
     room = _SHARE * shutil.disk_usage(file.parent).free
     with Progress(url, "%") as progress, file.open("wb") as lines:
@@ -181,9 +185,9 @@ def _write_traces(server: Jaeger, url: str, period: Period, file: Path) -> None:
 
 def _describe(
     recording: Recording,
-    period: Period,
+    period: QueryPeriod,
     file: Path,
-    server: Connection,
+    server: ServerApi,
     *,
     notes: list[str],
     problems: list[str],
@@ -217,5 +221,5 @@ def _describe(
     )
 
 
-def _text(period: Period) -> str:
+def _text(period: QueryPeriod) -> str:
     return f"from {iso(period.start * 10**6)} until {iso(period.end * 10**6)}"

@@ -18,9 +18,9 @@ from itertools import chain, pairwise
 from typing import Final, NamedTuple
 
 from foundation_lab.errors import UnknownName
-from foundation_lab.formats.servers.connection import Connection, Refused, RequestFailed, TooMuch
+from foundation_lab.formats.servers.connection import Refused, RequestFailed, ServerApi, TooMuch
 from foundation_lab.formats.servers.jaeger_apis import Query, api_of
-from foundation_lab.formats.servers.period import Period
+from foundation_lab.formats.servers.period import QueryPeriod
 from foundation_lab.units.clock import iso
 
 LIMIT: Final = 1000
@@ -68,7 +68,7 @@ class Jaeger:
         UnknownName: The server has no spans of one of the services.
     """
 
-    def __init__(self, connection: Connection, services: Sequence[str] = ()) -> None:
+    def __init__(self, connection: ServerApi, services: Sequence[str] = ()) -> None:
         self._connection = connection
         self._api = api_of(connection)
         known = sorted(self._api.services)
@@ -90,7 +90,7 @@ class Jaeger:
         self._instants: dict[_Search, int] = {}
         self._searched = 0
 
-    def traces(self, period: Period, progress: Callable[[float], object]) -> Iterator[bytes]:
+    def traces(self, period: QueryPeriod, progress: Callable[[float], object]) -> Iterator[bytes]:
         """Yield each trace with a span in a period once, as JSON; `progress` gets the share done.
 
         Raises:

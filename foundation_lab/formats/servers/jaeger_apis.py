@@ -12,7 +12,7 @@ from typing import Any, Final, NamedTuple
 import msgspec
 
 from foundation_lab.formats.otlp_values import Attributes, plain
-from foundation_lab.formats.servers.connection import Connection, Denied, Refused
+from foundation_lab.formats.servers.connection import Denied, Refused, ServerApi
 from foundation_lab.formats.servers.period import now
 from foundation_lab.units.clock import iso
 
@@ -26,7 +26,7 @@ class Query(NamedTuple):
     limit: int
 
 
-class Trace(NamedTuple):
+class JaegerTrace(NamedTuple):
     """A trace in an answer.
 
     Attributes:
@@ -43,11 +43,11 @@ class Trace(NamedTuple):
 class Answer(NamedTuple):
     """The traces that a query found, and the errors that the server reported beside them."""
 
-    traces: list[Trace]
+    traces: list[JaegerTrace]
     errors: list[str]
 
 
-def api_of(connection: Connection) -> Version3 | OfUi:
+def api_of(connection: ServerApi) -> Version3 | OfUi:
     """Return the API by which a server is searched: version 3, unless it is missing or early.
 
     Raises:
@@ -126,7 +126,7 @@ class Version3:
             spans: it takes the tag ``error=false`` for a failure. It has no body for no traces.
     """
 
-    def __init__(self, connection: Connection) -> None:
+    def __init__(self, connection: ServerApi) -> None:
         self._connection = connection
         self.services = connection.get("api/v3/services", _Services).services or []
         tomorrow = round(now() + 86_400) * 10**6  # in microseconds
@@ -144,7 +144,7 @@ class Version3:
                 parts[trace].append(part)
                 starts[trace] += own_starts if service == query.service else []
         traces = [
-            Trace(trace, starts[trace], msgspec.json.encode(_Result(own)))
+            JaegerTrace(trace, starts[trace], msgspec.json.encode(_Result(own)))
             for trace, own in parts.items()
         ]
         return Answer(traces, [str(each.error.get("message")) for each in chunks if each.error])
@@ -222,7 +222,7 @@ class OfUi:
         services: The services that the server has spans of.
     """
 
-    def __init__(self, connection: Connection) -> None:
+    def __init__(self, connection: ServerApi) -> None:
         self._connection = connection
         self.services = connection.get("api/services", _Names).data or []
 
@@ -234,8 +234,8 @@ class OfUi:
         return Answer(traces, [str(error.get("msg")) for error in answer.errors or ()])
 
 
-def _trace_of(text: msgspec.Raw, service: str) -> Trace:
+def _trace_of(text: msgspec.Raw, service: str) -> JaegerTrace:
     trace = msgspec.json.decode(text, type=_Trace)
     own = {name for name, process in (trace.processes or {}).items() if process.service == service}
     starts = [span.start for span in trace.spans or () if span.process in own]
-    return Trace(trace.id, starts, bytes(text))
+    return JaegerTrace(trace.id, starts, bytes(text))

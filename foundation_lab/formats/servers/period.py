@@ -24,7 +24,7 @@ def now() -> float:
     return time()
 
 
-class Period(NamedTuple):
+class QueryPeriod(NamedTuple):
     """A start and an end in milliseconds since 1970, the resolution of Prometheus."""
 
     start: int
@@ -37,7 +37,7 @@ class Period(NamedTuple):
         start: Moment | None,
         end: Moment | None,
         time_zone: str | None = None,
-    ) -> Period:
+    ) -> QueryPeriod:
         """Return the period from `start`, or of the length `last`, until `end` or the present.
 
         Raises:

@@ -21,8 +21,8 @@ if TYPE_CHECKING:
 
     from numpy.typing import NDArray
 
-    from foundation_lab.formats.servers.connection import Connection
-    from foundation_lab.formats.servers.period import Period
+    from foundation_lab.formats.servers.connection import ServerApi
+    from foundation_lab.formats.servers.period import QueryPeriod
 
 Data = TypeVar("Data")
 
@@ -71,30 +71,30 @@ class _Matrix(msgspec.Struct):
     result: list[_Series] | None
 
 
-class Alert(msgspec.Struct, rename="camel"):
+class ActiveAlert(msgspec.Struct, rename="camel"):
     """A pending or firing alert; `active_at` is the time of an evaluation."""
 
     active_at: str = ""
 
 
-class Rule(msgspec.Struct):
+class ServerRule(msgspec.Struct):
     """A rule that the server evaluates."""
 
     name: str = ""
-    alerts: list[Alert] | None = None
+    alerts: list[ActiveAlert] | None = None
 
 
-class Group(msgspec.Struct, rename="camel"):
+class ServerGroup(msgspec.Struct, rename="camel"):
     """A group of rules that the server evaluates every `interval` seconds."""
 
     name: str
     interval: float = 0.0
     last_evaluation: str = ""
-    rules: list[Rule] | None = None
+    rules: list[ServerRule] | None = None
 
 
 class _Groups(msgspec.Struct):
-    groups: list[Group] | None
+    groups: list[ServerGroup] | None
 
 
 class Points(NamedTuple):
@@ -105,7 +105,7 @@ class Points(NamedTuple):
     values: NDArray[np.float64]
 
 
-class Chunk(NamedTuple):
+class RangeAnswer(NamedTuple):
     """The answer for the times from `first` to `last`, or the reason why there is none."""
 
     first: int
@@ -127,11 +127,11 @@ class Prometheus:
         Refused: The server does not have this API.
     """
 
-    def __init__(self, connection: Connection) -> None:
+    def __init__(self, connection: ServerApi) -> None:
         self.connection = connection
         self.problems: dict[str, str] = {}
         self.remarks: dict[str, str] = {}
-        self._names: dict[tuple[Period, str | None], list[str]] = {}
+        self._names: dict[tuple[QueryPeriod, str | None], list[str]] = {}
         self._shown: dict[str, str] = {}
         self._taken: set[str] = set()
         build = self._optional("status/buildinfo", dict[str, Any]) or {}
@@ -147,7 +147,7 @@ class Prometheus:
         runtime = self._optional("status/runtimeinfo", dict[str, Any]) or {}
         connection.identity = f"{self.name} {runtime.get('startTime')}"
 
-    def groups(self) -> list[Group]:
+    def groups(self) -> list[ServerGroup]:
         """Return the deployed groups of rules, if the server lists them."""
         found = self._optional("rules", _Groups)
         return (found.groups or []) if found else []
@@ -158,7 +158,7 @@ class Prometheus:
         found = re.search(r"^  evaluation_interval: (\w+)", settings.get("yaml", ""), re.MULTILINE)
         return (as_seconds(found[1]) if found else None) or _USUAL_INTERVAL
 
-    def names(self, period: Period, selector: str | None = None) -> list[str]:
+    def names(self, period: QueryPeriod, selector: str | None = None) -> list[str]:
         """Return the metrics, or those that match a selector, in the blocks around a period."""
         query = {"start": _seconds(period.start), "end": _seconds(period.end)}
         if selector is not None:
@@ -169,7 +169,7 @@ class Prometheus:
             self._names[period, selector] = answer.data or []
         return self._names[period, selector]
 
-    def samples(self, selector: str, period: Period) -> Iterator[Chunk]:
+    def samples(self, selector: str, period: QueryPeriod) -> Iterator[RangeAnswer]:
         """Yield the stored samples before the end of a period; the API omits stale markers.
 
         Raises:
@@ -193,10 +193,10 @@ class Prometheus:
                 reason = f"{selector} is not a selector; {remedy} ({error.reason})"
                 raise Refused(self.connection.url, error.status, reason) from None
             # In Prometheus 2, a window includes the millisecond before `first`.
-            yield Chunk(first, last, [_since(first, each) for each in found])
+            yield RangeAnswer(first, last, [_since(first, each) for each in found])
             first = last + 1
 
-    def steps(self, expression: str, first: int, last: int, step: int) -> Iterator[Chunk]:
+    def steps(self, expression: str, first: int, last: int, step: int) -> Iterator[RangeAnswer]:
         """Yield the results of an expression at `first` and every `step` up to `last`.
 
         An error at one step, such as a match with several series, fails a whole query. A rule would
@@ -225,7 +225,7 @@ class Prometheus:
                         if may_help:
                             self.problems.setdefault(_FAILS_OFTEN, expression)
                         searches -= 1
-                        yield Chunk(begin, end, [], error.reason)
+                        yield RangeAnswer(begin, end, [], error.reason)
                         continue
                     if is_limit:
                         most = min(most, (count + 1) // 2)
@@ -234,7 +234,7 @@ class Prometheus:
                     half = count // 2
                     pending += [(begin + half * step, count - half), (begin, half)]
                 else:
-                    yield Chunk(begin, end, found)
+                    yield RangeAnswer(begin, end, found)
 
     def _range(self, expression: str, first: int, last: int, step: int) -> list[Points]:
         period = {"start": _seconds(first), "end": _seconds(last), "step": f"{step}ms"}

@@ -13,7 +13,7 @@ import polars as pl
 
 from foundation_lab.formats.attributes import json_texts
 from foundation_lab.formats.outcomes import OF_SPANS, add_exception
-from foundation_lab.formats.spans import AT_ONCE, Process, Span, details_of
+from foundation_lab.formats.spans import AT_ONCE, Span, SpanProcess, details_of
 from foundation_lab.recording.texts.redaction import is_named
 from foundation_lab.recording.traces.attribute_names import key_in
 from foundation_lab.tables.objects import read_mapping, read_object
@@ -109,7 +109,7 @@ class _Reader:
         self.headings, self._choice = headings, choice
         self.are_damaged: list[bool] = []
         self.dropped: set[str] = set()
-        self._processes: dict[str, Process] = {}
+        self._processes: dict[str, SpanProcess] = {}
 
     def read(self, row: dict[str, Any]) -> Span:
         objects = {part: read_object(row[part]) for part in self.headings}
@@ -128,7 +128,7 @@ class _Reader:
         span = Span("", "", 0, 0, "", "", "", message=message, attributes=attributes)
         span.links = [_linked_id(each) for each in _items(objects.get("links"))]
         if (text := repr(resource)) not in self._processes:
-            self._processes[text] = Process.of(resource)
+            self._processes[text] = SpanProcess.of(resource)
         span.process = self._processes[text]
         return span
 

@@ -14,10 +14,10 @@ import msgspec
 
 from foundation_lab.formats.documents import documents
 from foundation_lab.formats.otlp_values import identifier
-from foundation_lab.formats.samples.parts import Source, pairs_of
+from foundation_lab.formats.samples.parts import SampleSource, pairs_of
 from foundation_lab.formats.sampling import as_rate
 from foundation_lab.formats.schema import LOG
-from foundation_lab.formats.spans import Process, Span, Spans
+from foundation_lab.formats.spans import Span, SpanProcess, Spans
 from foundation_lab.recording.exports.otlp import SPAN_KINDS
 from foundation_lab.recording.metrics.prometheus_names import metric_name
 from foundation_lab.units.clock import LATEST, nanoseconds
@@ -270,7 +270,7 @@ def _span(call: _Event, start: int, error: _Event | None, *, is_sample: bool) ->
         failed=_has_failed(call),
         message=(error and error.message) or call.result,
         attributes=call.attributes | {key: each for key, each in named.items() if each is not None},
-        process=Process(call.host),
+        process=SpanProcess(call.host),
         sample_rate=as_rate(rate) if is_sample else None,
     )
 
@@ -318,7 +318,7 @@ def _add_metrics(path: Path, event: _Event, fields: Mapping[str, Any], contents:
                 labels,
                 [event.time],
                 [float(value)],
-                source=Source(path, "export"),
+                source=SampleSource(path, "export"),
                 alias=metric_name(name, "", "other"),
                 process=pairs_of(
                     {"host.name": event.host, "process.pid": fields.get("metadata.process.pid")}

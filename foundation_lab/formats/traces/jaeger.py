@@ -14,8 +14,8 @@ from foundation_lab.formats.otlp_values import identifier
 from foundation_lab.formats.spans import (
     PROCESSES,
     BlockDecoder,
-    Process,
     Span,
+    SpanProcess,
     Spans,
     exception_in,
     failed_by_tag,
@@ -96,13 +96,13 @@ _BY_ID: Final = msgspec.json.Decoder(dict[str, msgspec.Raw] | None)
 _NOTHING: Final = b"null"
 
 
-class _Processes(dict[str, tuple[str, Process]]):
+class _Processes(dict[str, tuple[str, SpanProcess]]):
     """The services and processes of a trace by id; a damaged one affects only its own spans."""
 
     def __init__(self, text: bytes) -> None:
         self._texts = _BY_ID.decode(text) or {}
 
-    def __missing__(self, key: str) -> tuple[str, Process]:
+    def __missing__(self, key: str) -> tuple[str, SpanProcess]:
         return self.setdefault(key, _emitter(bytes(self._texts.get(key, _NOTHING))))
 
 
@@ -138,10 +138,10 @@ def read_jaeger_spans(path: Path, parts: Iterable[bytes], contents: Contents) ->
 
 
 @lru_cache(PROCESSES)
-def _emitter(text: bytes) -> tuple[str, Process]:
+def _emitter(text: bytes) -> tuple[str, SpanProcess]:
     """Return the service and the process; each trace repeats the JSON of its processes."""
     process = _PROCESS.decode(text) or _Process()
-    return process.service, Process.of(_attributes(process.tags))
+    return process.service, SpanProcess.of(_attributes(process.tags))
 
 
 def _attributes(tags: list[_Tag] | None) -> dict[str, Any]:

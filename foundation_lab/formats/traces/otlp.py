@@ -21,8 +21,8 @@ from foundation_lab.formats.sampling import rate_of_span
 from foundation_lab.formats.spans import (
     PROCESSES,
     BlockDecoder,
-    Process,
     Span,
+    SpanProcess,
     Spans,
     read_each,
 )
@@ -150,13 +150,13 @@ def read_otlp(path: Path, parts: Iterable[bytes], contents: Contents) -> None:
     reader.finish()
 
 
-def emitter_of(path: Path, resource: dict[str, Any], contents: Contents) -> tuple[str, Process]:
+def emitter_of(path: Path, resource: dict[str, Any], contents: Contents) -> tuple[str, SpanProcess]:
     """Return the service and the process with these attributes; note what an export says."""
     if str(resource.get(ORIGIN)).isdecimal():
         contents.origins.add(int(resource[ORIGIN]))
     if resource.get(LACKS_OUTCOMES):
         contents.note(path, OF_EXPORTED_LOG)
-    return str(resource.get("service.name") or "unknown_service"), Process.of(resource)
+    return str(resource.get("service.name") or "unknown_service"), SpanProcess.of(resource)
 
 
 _SPANS: Final = BlockDecoder(_Span, "traceId")
@@ -209,7 +209,7 @@ class _Reader:
             self._contents.skip(self._path, f"{self._position}, {what} {before + index + 1}", error)
         self._seen[what] = before + len(items)
 
-    def _read_log(self, service: str, process: Process, logger: str, raw: msgspec.Raw) -> None:
+    def _read_log(self, service: str, process: SpanProcess, logger: str, raw: msgspec.Raw) -> None:
         record = _LOG_RECORDS.decode(raw)
         decoded = LogRecord(
             record.time_unix_nano or record.observed_time_unix_nano,
@@ -223,14 +223,16 @@ class _Reader:
         self._logs.add(decoded, service, process, logger)
 
 
-def _emitter(path: Path, contents: Contents, text: bytes) -> tuple[dict[str, Any], str, Process]:
+def _emitter(
+    path: Path, contents: Contents, text: bytes
+) -> tuple[dict[str, Any], str, SpanProcess]:
     """Return the attributes, the service and the process of a resource in JSON."""
     resource = _RESOURCES.decode(text)
     attributes = plain(resource.attributes if resource else None)
     return attributes, *emitter_of(path, attributes, contents)
 
 
-def _span(service: str, process: Process, span: _Span) -> Span:
+def _span(service: str, process: SpanProcess, span: _Span) -> Span:
     attributes = plain(span.attributes)
     status = span.status or _UNSET
     message = status.message or ""

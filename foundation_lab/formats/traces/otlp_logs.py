@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from pathlib import Path
 
     from foundation_lab.formats.contents import Contents
-    from foundation_lab.formats.spans import Process
+    from foundation_lab.formats.spans import SpanProcess
 
 _COLUMNS: Final = (
     "event", "end", "service", "correlation_id", "logger", "level", "message", "error",
@@ -64,7 +64,7 @@ class LogRecords:
         self._rows: list[tuple[Any, ...]] = []
         self._names: set[str] = set()
 
-    def add(self, record: LogRecord, service: str, process: Process, logger: str) -> None:
+    def add(self, record: LogRecord, service: str, process: SpanProcess, logger: str) -> None:
         """Add a record.
 
         Raises:

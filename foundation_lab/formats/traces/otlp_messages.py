@@ -22,7 +22,7 @@ from foundation_lab.formats.documents import DAMAGED_TEXTS
 from foundation_lab.formats.metrics.otlp_metrics import read_metric
 from foundation_lab.formats.outcomes import add_exception
 from foundation_lab.formats.sampling import rate_of_span
-from foundation_lab.formats.spans import Process, Span, Spans, read_each
+from foundation_lab.formats.spans import Span, SpanProcess, Spans, read_each
 from foundation_lab.formats.traces.otlp import FAILED, KINDS, emitter_of
 from foundation_lab.formats.traces.otlp_logs import LogRecord, LogRecords
 from foundation_lab.formats.traces.protobuf_wire import (
@@ -79,7 +79,7 @@ def checked_request(signal: Signal, body: bytes) -> bytes:
     )
 
 
-class Reader:
+class OtlpReader:
     """Adds the telemetry of one resource after the other to the contents; `finish` ends it."""
 
     def __init__(self, path: Path, contents: Contents) -> None:
@@ -117,7 +117,7 @@ class Reader:
         self._spans.finish()
         self._logs.finish()
 
-    def _add_log(self, service: str, process: Process, scope: str, record: Any) -> None:
+    def _add_log(self, service: str, process: SpanProcess, scope: str, record: Any) -> None:
         decoded = LogRecord(
             record.time_unix_nano or record.observed_time_unix_nano,
             _identifier(record.trace_id),
@@ -144,7 +144,7 @@ def _decoded(kind: Any, encoded: bytes) -> tuple[Any, bool]:
         raise ValueError(_DAMAGED) from None
 
 
-def _span(service: str, process: Process, span: Any) -> Span:
+def _span(service: str, process: SpanProcess, span: Any) -> Span:
     attributes = _plain(span.attributes)
     status, links, state = span.status, span.links, span.trace_state
     message = status.message

@@ -42,9 +42,9 @@ def is_protobuf(head: bytes) -> bool:
 
 def read_otlp_protobuf(path: Path, content: bytes, contents: Contents) -> None:
     """Add the spans, log records and metrics in a file of protobuf to the contents."""
-    from foundation_lab.formats.traces.otlp_messages import Reader  # noqa: PLC0415  (slow to import)
+    from foundation_lab.formats.traces.otlp_messages import OtlpReader  # noqa: PLC0415  (slow to import)
 
-    reader, number = Reader(path, contents), 1
+    reader, number = OtlpReader(path, contents), 1
     try:
         for signal, resource in _resources(content):
             reader.read(f"resource {number}", signal, resource)

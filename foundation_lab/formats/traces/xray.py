@@ -22,7 +22,7 @@ import msgspec
 
 from foundation_lab.formats.documents import documents
 from foundation_lab.formats.non_requests import IN_FLIGHT
-from foundation_lab.formats.spans import Process, Span, Spans
+from foundation_lab.formats.spans import Span, SpanProcess, Spans
 from foundation_lab.units.clock import nanoseconds
 
 if TYPE_CHECKING:
@@ -221,7 +221,7 @@ def _add(
             message=exception.message or ("fault" if segment.fault else ""),
             outcome=IN_FLIGHT if segment.end_time is None else outcome,
             attributes={name: value for name, value in attributes.items() if value is not None},
-            process=Process(_instance(aws)),
+            process=SpanProcess(_instance(aws)),
         )
     )
 

@@ -21,8 +21,8 @@ from foundation_lab.formats.otlp_values import identifier, identifiers
 from foundation_lab.formats.spans import (
     AT_ONCE,
     PROCESSES,
-    Process,
     Span,
+    SpanProcess,
     Spans,
     exception_in,
     failed_by_tag,
@@ -361,7 +361,7 @@ def _nearness(span: _Span, above: _Span) -> tuple[bool, ...]:
     return above.may_be_beside(span), above.is_answer, 0 <= offset <= (above.duration or 0)
 
 
-_process = lru_cache(PROCESSES)(Process)
+_process = lru_cache(PROCESSES)(SpanProcess)
 
 
 def _converted(shared: _Shared, span: _Span) -> Span:

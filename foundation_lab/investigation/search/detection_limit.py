@@ -14,8 +14,8 @@ from foundation_lab.analytics.stats.floats import Numbers
 from foundation_lab.investigation.search import signals
 from foundation_lab.investigation.search.episodes import FEWEST_BLOCKS, find_episodes
 from foundation_lab.investigation.search.incidents import Detector
-from foundation_lab.investigation.search.signals import Series
-from foundation_lab.investigation.search.windows import Table
+from foundation_lab.investigation.search.signals import SignalSeries
+from foundation_lab.investigation.search.windows import SignalTable
 from foundation_lab.units.formatting import window_text
 
 _Fault = Callable[[Numbers, Numbers], Numbers]
@@ -40,7 +40,7 @@ _MOST_STATED: Final = 2
 
 
 def describe_reach(
-    table: Table, *, has_queue: bool = False, has_outcomes: bool = True
+    table: SignalTable, *, has_queue: bool = False, has_outcomes: bool = True
 ) -> str | None:
     """Return a sentence on the shortest incidents that would have been found, if any would.
 
@@ -68,7 +68,7 @@ def _round_up(seconds: float) -> float:
     return round(math.ceil(seconds / unit) * unit, 9)
 
 
-def _find_shortest(table: Table, series: Series, fault: _Fault) -> float | None:
+def _find_shortest(table: SignalTable, series: SignalSeries, fault: _Fault) -> float | None:
     """Return the seconds for which a fault must last to be an incident."""
     if len(series.counts) < FEWEST_BLOCKS:
         return None

@@ -15,7 +15,7 @@ from typing import Final, NamedTuple
 
 import numpy as np
 
-from foundation_lab.analytics.analyses.anomalies.gaps import Gap
+from foundation_lab.analytics.analyses.anomalies.gaps import ArrivalGap
 from foundation_lab.analytics.analyses.anomalies.silences import Arrivals
 from foundation_lab.analytics.stats.floats import Numbers
 from foundation_lab.investigation.period import Period
@@ -23,8 +23,8 @@ from foundation_lab.investigation.search.signals import (
     GAPS,
     LATENCY,
     NEUTRAL,
-    Series,
     Signal,
+    SignalSeries,
 )
 from foundation_lab.investigation.shapes import RARE
 from foundation_lab.investigation.z_scores import score_of_shares
@@ -83,9 +83,9 @@ class Episode(NamedTuple):
     """A time in which one series was higher than before.
 
     Attributes:
-        signal: See `Series`.
-        service: See `Series`.
-        name: See `Series`.
+        signal: See `SignalSeries`.
+        service: See `SignalSeries`.
+        name: See `SignalSeries`.
         start: When its first observation began, in seconds.
         end: When the last one ended.
         observations: Their number; for a gap, how many are missing.
@@ -141,7 +141,7 @@ class Episode(NamedTuple):
         return self.signal, self.service, self.name
 
 
-def find_episodes(series: Series) -> list[Episode]:
+def find_episodes(series: SignalSeries) -> list[Episode]:
     """Return the episodes of a series in the order of time; a long one may contain short ones."""
     if series.signal in GAPS:
         arrivals = Arrivals(series.first, series.last, series.counts)
@@ -241,7 +241,7 @@ class _Blocks:
 class _Windows:
     """The windows of a series, in the direction in which they are searched."""
 
-    def __init__(self, series: Series, *, is_forwards: bool) -> None:
+    def __init__(self, series: SignalSeries, *, is_forwards: bool) -> None:
         order = slice(None, None, 1 if is_forwards else -1)
         signal, counts, totals = series.signal, series.counts[order], series.totals[order]
         self.signal, self.counts, self.totals = signal, counts, totals
@@ -407,9 +407,9 @@ def _keep_better(new: _Span, kept: list[_Span]) -> list[_Span]:
     return [*(each for each in kept if each not in rivals), new._replace(score=score)]
 
 
-def _find_within(series: Series, state: _Span, kept: list[_Span]) -> Iterator[Episode]:
+def _find_within(series: SignalSeries, state: _Span, kept: list[_Span]) -> Iterator[Episode]:
     """Yield the further short rises during a lasting step, whose windows the search passes over."""
-    part = Series(*series[:3], *(each[state.first : state.stop] for each in series[3:]))
+    part = SignalSeries(*series[:3], *(each[state.first : state.stop] for each in series[3:]))
     whole = _make_episode(series, state)
     known = [_make_episode(series, each).period for each in kept if each != state]
     for each in find_episodes(part):
@@ -420,7 +420,7 @@ def _find_within(series: Series, state: _Span, kept: list[_Span]) -> Iterator[Ep
             )
 
 
-def _make_episode(series: Series, span: _Span) -> Episode:
+def _make_episode(series: SignalSeries, span: _Span) -> Episode:
     margin = min(_EDGE * (span.stop - span.first), BASELINE)
     return Episode(
         series.signal,
@@ -439,7 +439,7 @@ def _make_episode(series: Series, span: _Span) -> Episode:
     )
 
 
-def _as_episode(series: Series, gap: Gap) -> Episode:
+def _as_episode(series: SignalSeries, gap: ArrivalGap) -> Episode:
     rise = math.log(gap.factor)
     score = LEAST_SCORE * rise / series.signal.floor
     return Episode(*series[:3], gap.start, gap.end, gap.missing, 1.0, 0.0, rise, score)

@@ -22,7 +22,7 @@ from typing import Final, Literal
 import numpy as np
 import polars as pl
 
-from foundation_lab.analytics.analyses.anomalies.gaps import Gap, burst_after
+from foundation_lab.analytics.analyses.anomalies.gaps import ArrivalGap, burst_after
 from foundation_lab.investigation.period import FAILURE, Period
 from foundation_lab.investigation.search import signals
 from foundation_lab.investigation.search.episodes import (
@@ -33,7 +33,7 @@ from foundation_lab.investigation.search.episodes import (
     Episode,
     find_episodes,
 )
-from foundation_lab.investigation.search.windows import Table
+from foundation_lab.investigation.search.windows import SignalTable
 
 Kind = Literal["incident", "recurring", "warm-up", "shift", "drift", "mix", "queue", "slight"]
 
@@ -95,7 +95,7 @@ _ALWAYS_HARMFUL: Final = (signals.FAILURES, *signals.GAPS)
 
 
 @dataclass(frozen=True, slots=True)
-class Change:
+class EpisodeGroup:
     """Episodes that belong together.
 
     Attributes:
@@ -158,8 +158,8 @@ class Change:
 
 
 def find_changes(
-    table: Table, anomalies: Sequence[Episode] = (), *, is_simulated: bool = False
-) -> list[Change]:
+    table: SignalTable, anomalies: Sequence[Episode] = (), *, is_simulated: bool = False
+) -> list[EpisodeGroup]:
     """Return the incidents, the most harmful first, and then the other changes.
 
     Args:
@@ -179,7 +179,7 @@ class Detector:
     """Groups episodes into changes, and weighs and classifies these."""
 
     def __init__(
-        self, table: Table, episodes: list[Episode], *, is_simulated: bool = False
+        self, table: SignalTable, episodes: list[Episode], *, is_simulated: bool = False
     ) -> None:
         self._is_simulated, self._length = is_simulated, table.end - table.start
         self._step, self._unit = table.step, unit_of(table)
@@ -195,7 +195,7 @@ class Detector:
         self._timed = {each.service for each in timed}
         self._threshold = _threshold_for(table, self._unit)
 
-    def find_changes(self, anomalies: Sequence[Episode] = ()) -> list[Change]:
+    def find_changes(self, anomalies: Sequence[Episode] = ()) -> list[EpisodeGroup]:
         """Return what `find_changes` does."""
         mix = [each for each in self._episodes if each.signal is signals.MIX and each.has_edge]
         others = [each for each in self._episodes if each.signal is not signals.MIX]
@@ -211,15 +211,15 @@ class Detector:
         changes = [replace(e, kind="mix") if _is_load_of_job(e, jobs) else e for e in changes]
         return sorted(changes, key=lambda each: (each.kind != "incident", -each.harm, -each.weight))
 
-    def _as_change(self, anomaly: Episode) -> Change:
+    def _as_change(self, anomaly: Episode) -> EpisodeGroup:
         """Return an anomaly with the episodes within it, which name its routes and services."""
         within = [each for each in self._episodes if _overlap_of(each, anomaly.period) == 1]
         within.sort(key=lambda each: (-_harm_of(each), -self._weights[each]))
         if anomaly.service or not any(each.signal is anomaly.signal for each in within):
             within.insert(0, anomaly)
-        return Change(anomaly.start, anomaly.end, tuple(within), anomaly.score / LEAST_SCORE)
+        return EpisodeGroup(anomaly.start, anomaly.end, tuple(within), anomaly.score / LEAST_SCORE)
 
-    def _with_kind(self, change: Change, anomalies: Sequence[Episode] = ()) -> Change:
+    def _with_kind(self, change: EpisodeGroup, anomalies: Sequence[Episode] = ()) -> EpisodeGroup:
         """Return a change with its kind; if it is an anomaly, the others show whether it recurs."""
         lead = change.lead
         alike = [each for each in anomalies if each.signal is lead.signal]
@@ -247,23 +247,23 @@ class Detector:
             return self._weights[episode] >= 1
         return episode.signal in _ALWAYS_HARMFUL
 
-    def _group(self, episodes: list[Episode]) -> list[Change]:
+    def _group(self, episodes: list[Episode]) -> list[EpisodeGroup]:
         """Return changes without a weight; each has the bounds of what users noticed."""
 
         def rank(episode: Episode) -> tuple[float, bool, float]:
             harm = _harm_of(episode) if self._is_noticed(episode) else 0.0
             return -harm, episode.signal is signals.SHAPE, -self._weights[episode]
 
-        changes: list[Change] = []
+        changes: list[EpisodeGroup] = []
         for episode in sorted(episodes, key=rank):
             places = (n for n, each in enumerate(changes) if self._belongs_to(each, episode))
             if (place := next(places, None)) is None:
-                changes.append(Change(episode.start, episode.end, (episode,)))
+                changes.append(EpisodeGroup(episode.start, episode.end, (episode,)))
             else:
                 changes[place] = self._extend(changes[place], episode)
         return changes
 
-    def _belongs_to(self, change: Change, episode: Episode) -> bool:
+    def _belongs_to(self, change: EpisodeGroup, episode: Episode) -> bool:
         shared = min(episode.end, change.end) - max(episode.start, change.start) + self._step
         shorter, longer = sorted([episode.length, change.end - change.start])
         if shared <= 0:
@@ -280,7 +280,7 @@ class Detector:
         )
         return begins_with_it or ends_with_it or (self._is_noticed(episode) and longer < LASTING)
 
-    def _extend(self, change: Change, episode: Episode) -> Change:
+    def _extend(self, change: EpisodeGroup, episode: Episode) -> EpisodeGroup:
         """Return a change with a further episode, which may show an earlier start or later end."""
         start, end = change.start, change.end
         is_comparable = episode.length < max(FAR_LONGER * (end - start), LASTING)
@@ -289,9 +289,9 @@ class Detector:
             start, end = min(start, episode.start), max(end, episode.end)
         elif is_comparable and self._shows_onset(episode, change):
             start = min(start, episode.start)
-        return Change(start, end, (*change.episodes, episode))
+        return EpisodeGroup(start, end, (*change.episodes, episode))
 
-    def _shows_onset(self, episode: Episode, change: Change) -> bool:
+    def _shows_onset(self, episode: Episode, change: EpisodeGroup) -> bool:
         """Return whether an episode is the first suspect, and a sure incident by itself.
 
         A service may be slow for a while before the requests as a whole show it.
@@ -300,7 +300,7 @@ class Detector:
         is_first &= not episode.is_at_start
         return is_first and self._weights[episode] >= _SURE * self._threshold
 
-    def _weigh_all(self, change: Change) -> float:
+    def _weigh_all(self, change: EpisodeGroup) -> float:
         """Return the weight of a change as a multiple of what chance gives."""
         # Of each signal and service, only the heaviest episode counts; the others repeat it.
         heaviest: dict[tuple[signals.Signal, str | None], float] = defaultdict(float)
@@ -344,7 +344,7 @@ class Detector:
         weight = self._weights[episode]
         return sum(self._weights[each] >= weight for each in self._of_series[episode.key])
 
-    def _classify(self, change: Change, others: list[Episode]) -> Kind:
+    def _classify(self, change: EpisodeGroup, others: list[Episode]) -> Kind:
         lead, seen = change.lead, {each.signal for each in change.episodes}
         has_errors = bool(seen & {signals.FAILURES, signals.ERROR_METRIC})
         is_lasting = lead.length > max(LASTING, BASELINE * self._step)
@@ -370,17 +370,17 @@ class Detector:
         return len(set(days[is_on_time])) >= max(fewest_days, self._length / _DAY / 2)
 
 
-def unit_of(table: Table) -> float:
+def unit_of(table: SignalTable) -> float:
     """Return the seconds for which an episode must last to weigh its size."""
     unit = min(_UNIT, (table.end - table.start) / BASELINE)
     return max(unit, 2 * table.width, 2 * table.step)
 
 
-def _with_waiting(episode: Episode, table: Table) -> Episode:
+def _with_waiting(episode: Episode, table: SignalTable) -> Episode:
     """Return an episode; a gap gets its burst, and the bounds of requests that waited in it."""
     if episode.signal is not signals.SILENCE:
         return episode
-    gap = Gap(episode.start, episode.end, episode.observations, math.exp(episode.rise))
+    gap = ArrivalGap(episode.start, episode.end, episode.observations, math.exp(episode.rise))
     if burst := burst_after(gap, lambda start, end: table.count_starts(Period(start, end))):
         episode = episode._replace(burst=burst.extra, score=max(episode.score, burst.score))
     waiting = table.find_waiting(episode.period)
@@ -390,7 +390,7 @@ def _with_waiting(episode: Episode, table: Table) -> Episode:
     return episode._replace(start=start, end=end, waiting=len(waiting), longest_wait=longest)
 
 
-def _with_whole_freezes(changes: list[Change]) -> list[Change]:
+def _with_whole_freezes(changes: list[EpisodeGroup]) -> list[EpisodeGroup]:
     """Return the changes; each freeze takes in those that only show how the server caught up."""
     freezes = [each for each in changes if each.lead.is_freeze]
     others = [each for each in changes if not each.lead.is_freeze]
@@ -404,12 +404,12 @@ def _with_whole_freezes(changes: list[Change]) -> list[Change]:
     return [*whole, *others]
 
 
-def _is_aftermath(change: Change, freeze: Episode) -> bool:
+def _is_aftermath(change: EpisodeGroup, freeze: Episode) -> bool:
     begins_with_it = freeze.period.distance_to(change.start) <= freeze.length / 2
     return begins_with_it and change.period.length < FAR_LONGER * freeze.length
 
 
-def _threshold_for(table: Table, unit: float) -> float:
+def _threshold_for(table: SignalTable, unit: float) -> float:
     """Return the weight that the heaviest change of a healthy recording may have.
 
     It grows with the logarithm of the number of series, as the largest of many values with an
@@ -420,13 +420,13 @@ def _threshold_for(table: Table, unit: float) -> float:
     return math.log(max(chances, min(series, _FEWEST_CHANCES)))
 
 
-def _shows(change: Change, anomaly: Episode) -> bool:
+def _shows(change: EpisodeGroup, anomaly: Episode) -> bool:
     """Return whether a change covers an anomaly; a harmless one that is far longer does not."""
     is_comparable = change.period.length < FAR_LONGER * anomaly.length
     return change.period.overlaps(anomaly.period) and (change.is_disturbance or is_comparable)
 
 
-def _confirmed(change: Change, anomalies: Sequence[Episode]) -> Change:
+def _confirmed(change: EpisodeGroup, anomalies: Sequence[Episode]) -> EpisodeGroup:
     """Return a change with at least the weight that its unusual period would have on its own.
 
     The weight of an episode falls as the recording grows, because the unit of time grows with it.
@@ -441,7 +441,7 @@ def _confirmed(change: Change, anomalies: Sequence[Episode]) -> Change:
     return replace(change, weight=max([change.weight, *weights]))
 
 
-def _is_load_of_job(change: Change, jobs: list[Change]) -> bool:
+def _is_load_of_job(change: EpisodeGroup, jobs: list[EpisodeGroup]) -> bool:
     """Return whether an incident is only a slight slowdown for as long as a daily job runs."""
     is_slowdown = all(each.signal is signals.LATENCY for each in change.episodes)
     if change.kind != "incident" or not is_slowdown or change.lead.rise >= _DAILY_RISE:

@@ -93,7 +93,7 @@ NEUTRAL: Final = (SHAPE, MIX)
 other times is an episode."""
 
 
-class Series(NamedTuple):
+class SignalSeries(NamedTuple):
     """One signal over time. The arrays have an entry for each window that has observations.
 
     Attributes:

@@ -11,8 +11,8 @@ from dataclasses import replace
 from typing import Final
 
 from foundation_lab.investigation.search import signals
-from foundation_lab.investigation.search.incidents import Change
-from foundation_lab.investigation.search.windows import Table
+from foundation_lab.investigation.search.incidents import EpisodeGroup
+from foundation_lab.investigation.search.windows import SignalTable
 
 FEWEST_RECURRENCES: Final = 3
 """Something counts as recurring if it happens this many times; twice may be a coincidence."""
@@ -31,7 +31,7 @@ _FAR_WORSE: Final = 10
 """A spike stands out if it does so many times the harm of each other one; a convention."""
 
 
-def rank_incidents(changes: list[Change], table: Table) -> list[Change]:
+def rank_incidents(changes: list[EpisodeGroup], table: SignalTable) -> list[EpisodeGroup]:
     """Return the incidents among some changes, with spikes marked and after any long incident.
 
     A brief slowdown is a spike if there is a far longer incident, or if there are several of them.
@@ -46,7 +46,7 @@ def rank_incidents(changes: list[Change], table: Table) -> list[Change]:
     return sorted(marked, key=lambda each: each.is_spike) if outlasted else marked
 
 
-def is_usual_spike(incident: Change, incidents: list[Change], occasions: int) -> bool:
+def is_usual_spike(incident: EpisodeGroup, incidents: list[EpisodeGroup], occasions: int) -> bool:
     """Return whether an incident is a spike that neither recurs nor stands out from the others."""
     if not incident.is_spike or occasions >= FEWEST_RECURRENCES:
         return False
@@ -54,7 +54,7 @@ def is_usual_spike(incident: Change, incidents: list[Change], occasions: int) ->
     return not others or incident.harm <= _FAR_WORSE * max(others)
 
 
-def _is_brief_slowdown(incident: Change) -> bool:
+def _is_brief_slowdown(incident: EpisodeGroup) -> bool:
     seen = [each for each in incident.episodes if each.signal in signals.SEEN_BY_USERS]
     is_outage = any(
         each.signal is not signals.LATENCY or (each.rise >= _OUTAGE and not each.name)

@@ -20,7 +20,7 @@ from foundation_lab.analytics.analyses.anomalies.gaps import waits_through
 from foundation_lab.analytics.stats.floats import Numbers
 from foundation_lab.investigation.period import Period
 from foundation_lab.investigation.search import signals
-from foundation_lab.investigation.search.signals import Series, Signal
+from foundation_lab.investigation.search.signals import Signal, SignalSeries
 from foundation_lab.investigation.shapes import ENDPOINT
 from foundation_lab.investigation.traces import IS_WAIT
 from foundation_lab.recording.missing_data.unknown_outcomes import HAS_FAILED
@@ -61,7 +61,7 @@ _ROUTE: Final = ("service", "route")
 _KEYS: Final = ("service", "name")
 
 
-class Table:
+class SignalTable:
     """The series of a recording.
 
     Attributes:
@@ -75,7 +75,7 @@ class Table:
     def __init__(self, start: float, end: float) -> None:
         self.start, self.end = start, end
         self.width = (end - start) / WINDOWS or 1.0
-        self.series: list[Series] = []
+        self.series: list[SignalSeries] = []
         self.services: set[str] = set()
         self._requests = pl.LazyFrame(schema=dict.fromkeys(("start", "time", "duration"), float))
 
@@ -184,7 +184,7 @@ class Table:
             busy = own["window"]
             first[busy], last[busy], totals[busy] = own["first"], own["last"], own["count"]
             counts = np.full(WINDOWS, _INSTANTS)
-            series = Series(signals.LOGGED_ERROR, service, name, first, last, counts, totals)
+            series = SignalSeries(signals.LOGGED_ERROR, service, name, first, last, counts, totals)
             self.series.append(series)
 
     def add_samples(self, signal: Signal, samples: pl.DataFrame) -> None:
@@ -240,7 +240,7 @@ class Table:
         rows = sums.select(*_KEYS, "window", "first", "last", counts=counts, totals=totals)
         for (service, name), own in _split(rows.filter(pl.col("counts") > 0)):
             arrays = [own[column] for column in ("first", "last", "counts", "totals")]
-            self.series.append(Series(signal, service, name, *arrays))
+            self.series.append(SignalSeries(signal, service, name, *arrays))
 
 
 def _sum_by_service(by_route: pl.DataFrame) -> pl.DataFrame:
@@ -252,7 +252,7 @@ def _sum_by_service(by_route: pl.DataFrame) -> pl.DataFrame:
     return sums.with_columns(name=pl.lit(""))
 
 
-def _step_of(series: Series) -> float:
+def _step_of(series: SignalSeries) -> float:
     """Return the usual time between the samples of a series, or 0 if its observations are not."""
     low, middle, high = np.quantile(np.diff(series.first), (0.25, 0.5, 0.75))
     is_regular = high - low <= _JITTER * middle and series.counts.max() == 1

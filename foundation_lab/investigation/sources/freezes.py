@@ -14,7 +14,7 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.analytics.analyses.anomalies.gaps import (
-    Gap,
+    ArrivalGap,
     burst_after,
     find_gaps,
     waits_through,
@@ -61,7 +61,7 @@ def find_freeze(calls: pl.DataFrame, period: Period, clients: set[str]) -> Freez
     return None
 
 
-def _gaps_within(period: Period, starts: Numbers) -> Iterator[Gap]:
+def _gaps_within(period: Period, starts: Numbers) -> Iterator[ArrivalGap]:
     for gap in find_gaps(starts, starts, np.ones(len(starts)), _GAP_FACTOR):
         # A period of slow requests may begin only when the first of them ends.
         is_near = period.overlaps(Period(gap.start, gap.end + gap.length / 2))
@@ -69,7 +69,7 @@ def _gaps_within(period: Period, starts: Numbers) -> Iterator[Gap]:
             yield gap
 
 
-def _had_work(calls: pl.DataFrame, visits: pl.DataFrame, gap: Gap) -> bool:
+def _had_work(calls: pl.DataFrame, visits: pl.DataFrame, gap: ArrivalGap) -> bool:
     """Return whether a service was asked for something in a gap, and was not merely idle."""
     is_open = waits_through(gap.start, gap.end, _START, _END)
     if not visits["caller"].has_nulls():
@@ -79,7 +79,7 @@ def _had_work(calls: pl.DataFrame, visits: pl.DataFrame, gap: Gap) -> bool:
     return burst is not None or len(visits.filter(is_open)) > 0
 
 
-def _judge_gap(calls: pl.DataFrame, visits: pl.DataFrame, gap: Gap) -> Freeze | None:
+def _judge_gap(calls: pl.DataFrame, visits: pl.DataFrame, gap: ArrivalGap) -> Freeze | None:
     """Return who caused a gap in a service's `visits`; ``None`` if a callee's spans show it."""
     service, length = visits["service"][0], duration_text(gap.length)
     is_open = waits_through(gap.start, gap.end, _START, _END)

@@ -21,12 +21,12 @@ from foundation_lab.investigation.clues import (
     without_pod,
 )
 from foundation_lab.investigation.period import Period
-from foundation_lab.investigation.search.windows import Table
+from foundation_lab.investigation.search.windows import SignalTable
 from foundation_lab.investigation.z_scores import least_score, score_of_shares
 from foundation_lab.recording.events import Events
 from foundation_lab.recording.texts.levels import severity
 from foundation_lab.recording.texts.templates import templates_of
-from foundation_lab.units.clock import Clock
+from foundation_lab.units.clock import WallClock
 from foundation_lab.units.formatting import count_text
 
 LOG: Final = "log.record"
@@ -122,13 +122,13 @@ class Logs:
         """The `time` of each record."""
         return self._records.lazy().select("time")
 
-    def add_to(self, table: Table) -> None:
+    def add_to(self, table: SignalTable) -> None:
         """Add a series for each error message."""
         table.services.update(self._records["service"].drop_nulls().unique())
         if self.can_be_searched:
             table.add_errors(self._records.filter("is_error").rename({"template": "name"}))
 
-    def find_new_errors(self, clock: Clock) -> list[Clue]:
+    def find_new_errors(self, clock: WallClock) -> list[Clue]:
         """Return the errors that first occur after the first quarter; they name no period."""
         time = pl.col("time")
         is_late = time > time.min() + _BEGINNING * (time.max() - time.min())

@@ -32,7 +32,7 @@ from foundation_lab.investigation.search.signals import (
     RESOURCE_METRIC,
     Signal,
 )
-from foundation_lab.investigation.search.windows import Table
+from foundation_lab.investigation.search.windows import SignalTable
 from foundation_lab.investigation.sources.owners import (
     is_host,
     owner_labels,
@@ -184,7 +184,7 @@ class Metrics:
         is_long = pl.len().over("series") >= ENOUGH_SAMPLES
         return self._samples.filter(is_known, is_long, _VALUE >= 0)
 
-    def add_to(self, table: Table) -> None:
+    def add_to(self, table: SignalTable) -> None:
         """Add the series that can be searched."""
         table.services.update(each.service for each in self._series if each.service)
         rows = self._searchable.with_columns(

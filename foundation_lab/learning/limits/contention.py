@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Mapping
 
     from foundation_lab.learning.limits.ceilings import Numbers
-    from foundation_lab.learning.plans import Plan
+    from foundation_lab.learning.plans import RequestPlan
     from foundation_lab.recording.traces.requests import Request
 
 _FEWEST_REQUESTS: Final = 200
@@ -72,7 +72,7 @@ class Contention(NamedTuple):
 
     key: str
     value: float
-    plans: dict[Request, Plan]
+    plans: dict[Request, RequestPlan]
 
 
 def slow_each_other(found: Numbers, times: Numbers, groups: Numbers) -> bool:
@@ -80,7 +80,7 @@ def slow_each_other(found: Numbers, times: Numbers, groups: Numbers) -> bool:
     return _dependence(found, times, groups) >= _STANDARD_ERRORS
 
 
-def find_contention(plans: list[Plan], shifts: Mapping[Request, int]) -> Contention | None:
+def find_contention(plans: list[RequestPlan], shifts: Mapping[Request, int]) -> Contention | None:
     """Return the limit that the requests of a service share, if they slow each other down.
 
     Args:
@@ -128,13 +128,13 @@ class _Work:
         peak: The most requests at work at one time.
     """
 
-    def __init__(self, plans: list[Plan], shifts: Mapping[Request, int]) -> None:
+    def __init__(self, plans: list[RequestPlan], shifts: Mapping[Request, int]) -> None:
         # The later times of a plan that was cut short are borrowed from another one.
         complete = {plan.request: plan for plan in plans if not plan.is_cut_short}
         requests = [each for each in shifts if each in complete]
         self._endpoints = number_labels(each.endpoint for each in requests)
 
-        self._plans: list[Plan] = []
+        self._plans: list[RequestPlan] = []
         owners: list[int] = []
         ends: list[int] = []
         lengths: list[int] = []
@@ -205,7 +205,7 @@ class _Work:
         variance_term = len(logs) * np.log(variance) / 2
         return float(speed_term - logs.sum() - variance_term)
 
-    def shorten_plans(self, lengths: Numbers) -> dict[Request, Plan]:
+    def shorten_plans(self, lengths: Numbers) -> dict[Request, RequestPlan]:
         """Return the plans with other lengths for their intervals."""
         remaining = iter(lengths.round().astype(int).tolist())
         plans = {}
@@ -247,7 +247,7 @@ class _Work:
         return means
 
 
-def _walk_holds(request: Request, plans: Mapping[Request, Plan]) -> Iterator[Plan]:
+def _walk_holds(request: Request, plans: Mapping[Request, RequestPlan]) -> Iterator[RequestPlan]:
     """Yield the plan of a request, and then those of the holds within it."""
     parts = [request]
     for part in parts:  # grows by its holds
@@ -255,7 +255,7 @@ def _walk_holds(request: Request, plans: Mapping[Request, Plan]) -> Iterator[Pla
         parts += [call for call in part.calls if call.holds and call in plans]
 
 
-def _list_ends_of_work(plan: Plan) -> list[int]:
+def _list_ends_of_work(plan: RequestPlan) -> list[int]:
     """Return when each own time ended: with the first call of a stage, or with the request."""
     ends = [min(branch[0].sent for branch in stage) for stage in plan.stages]
     return [*ends, plan.request.end]

@@ -48,7 +48,7 @@ _LEAST_HANDOVER: Final = 0.01
 """A handover below this share of the time for which a connection is held changes no forecast."""
 
 
-class Pool(NamedTuple):
+class InferredPool(NamedTuple):
     """A pool or a lock.
 
     Attributes:
@@ -69,7 +69,7 @@ class Held(NamedTuple):
     """Requests with their holds, and the pools and locks by name."""
 
     requests: list[Request]
-    pools: dict[str, Pool]
+    pools: dict[str, InferredPool]
 
 
 class _Use(NamedTuple):
@@ -443,7 +443,7 @@ def _add_holds(held: Held, found: list[tuple[str, _Found]], word: str) -> Held:
             continue
         name = valid_name(f"{service}_{word}", taken)
         size = ceiling.number if ceiling else None
-        pools[name] = Pool(service, size, is_lock=word == "lock", handover=handover)
+        pools[name] = InferredPool(service, size, is_lock=word == "lock", handover=handover)
         holds += _insert_holds(name, uses, ceiling, copies)
     requests = sorted([*copies.values(), *holds], key=lambda each: each.start)
     return Held(requests, pools)

@@ -22,8 +22,8 @@ from foundation_lab.learning.limits.instances import Instances, chain_queues
 from foundation_lab.learning.limits.sampling import count_siblings, mean_waits
 from foundation_lab.learning.limits.visits import Visits
 from foundation_lab.learning.limits.workers import (
+    InferredWorkers,
     Queueing,
-    Workers,
     measure_delays,
     scale_to_instances,
 )
@@ -70,7 +70,7 @@ def explain_delays(instances: Instances, sample_rate: float) -> Queueing | None:
     starts = column(requests, "start")
     arrivals = np.maximum(starts - waits, 0)
     return Queueing(
-        scale_to_instances(Workers(number, least, "estimated"), instances),
+        scale_to_instances(InferredWorkers(number, least, "estimated"), instances),
         begins=dict(zip(requests, starts.tolist(), strict=True)),
         arrivals=dict(zip(requests, arrivals.tolist(), strict=True)),
     )

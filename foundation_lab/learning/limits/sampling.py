@@ -27,7 +27,7 @@ from foundation_lab.learning.limits.ceilings import Numbers
 from foundation_lab.learning.limits.histograms import choose_edges, fit_shares
 from foundation_lab.learning.limits.instances import Instances, chain_queues
 from foundation_lab.learning.limits.visits import GOLDEN, Visits, maximise
-from foundation_lab.learning.limits.workers import Queueing, Workers, scale_to_instances
+from foundation_lab.learning.limits.workers import InferredWorkers, Queueing, scale_to_instances
 from foundation_lab.recording.traces.requests import Request
 
 # -- The load
@@ -142,7 +142,7 @@ def _search_one_queue(requests: list[Request], sample: _Sample) -> Queueing:
     peak = math.ceil(in_progress + _DEVIATIONS * math.sqrt(in_progress))
     most = max(least, peak)
 
-    unknown = Queueing(Workers(None, least, "unknown"), {}, {})
+    unknown = Queueing(InferredWorkers(None, least, "unknown"), {}, {})
     if len(requests) < _NEIGHBOURS or not in_progress:
         return unknown
 
@@ -158,7 +158,7 @@ def _search_one_queue(requests: list[Request], sample: _Sample) -> Queueing:
     for request, own_time in zip(requests, own_times, strict=True):
         begin = request.sign_of_life - round(own_time)
         begins[request] = max(begin, request.start)
-    return Queueing(Workers(best, least, "estimated"), begins, {})
+    return Queueing(InferredWorkers(best, least, "estimated"), begins, {})
 
 
 class _Sample:

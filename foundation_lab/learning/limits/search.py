@@ -35,7 +35,7 @@ if TYPE_CHECKING:
     from foundation_lab.learning.limits.instances import Instances
     from foundation_lab.learning.limits.providers import Provider
     from foundation_lab.learning.limits.slots import Slots
-    from foundation_lab.learning.limits.workers import Workers
+    from foundation_lab.learning.limits.workers import InferredWorkers
     from foundation_lab.recording.traces.requests import Request
 
 
@@ -70,8 +70,8 @@ class Limits(NamedTuple):
     """
 
     requests: list[Request]
-    workers: dict[str, Workers]
-    pools: dict[str, holds.Pool]
+    workers: dict[str, InferredWorkers]
+    pools: dict[str, holds.InferredPool]
     slots: dict[str, list[Slots]]
 
 

@@ -20,8 +20,8 @@ from foundation_lab.learning.limits.instances import find_instances
 from foundation_lab.learning.limits.visits import Visits, maximise
 from foundation_lab.learning.limits.workers import (
     EVIDENCE,
+    InferredWorkers,
     Queueing,
-    Workers,
     find_queueing_behind_callers,
 )
 from foundation_lab.recording.traces.requests import Request
@@ -59,7 +59,9 @@ def find_slots(requests: list[Request], models: list[str], *, can_count: bool) -
     # A refused call never had a slot.
     calls = [each for each in own if each.outcome != "rejected"] or own
     if not can_count:
-        return [Slots(models, Queueing(Workers(None, 1, "unknown"), {}, {}), Visits(calls).peak)]
+        return [
+            Slots(models, Queueing(InferredWorkers(None, 1, "unknown"), {}, {}), Visits(calls).peak)
+        ]
 
     shared = _search_within_spans(calls, models)
     by_model = group_by(calls, lambda each: each.service)
@@ -86,14 +88,14 @@ def _search_within_spans(calls: list[Request], models: list[str]) -> Slots:
     number = maximise(likelihood, 1, visits.peak)
     evidence = likelihood(number) - likelihood(visits.peak)
     if evidence < EVIDENCE:
-        workers = Workers(None, visits.least(), "unknown")
+        workers = InferredWorkers(None, visits.least(), "unknown")
         is_contended = _is_contended(visits, visits.starts, visits.peak)
         return Slots(models, Queueing(workers, {}, {}), visits.peak, is_contended)
 
     begins = visits.begins(number)
     begins = np.where(begins < visits.signs, begins, visits.starts)  # overtaking is not waiting
     is_contended = _is_contended(visits, begins, number)
-    workers = Workers(number, number, "estimated" if is_contended else "observed")
+    workers = InferredWorkers(number, number, "estimated" if is_contended else "observed")
     queueing = Queueing(workers, dict(zip(calls, begins.tolist(), strict=True)), {})
     return Slots(models, queueing, visits.peak, is_contended, evidence)
 

@@ -56,7 +56,7 @@ _FEWEST_COLLISIONS: Final = 12
 """If processes could serve several requests at once, this many would have met a busy one."""
 
 
-class Workers(NamedTuple):
+class InferredWorkers(NamedTuple):
     """What traces show about the workers of a service, in all its replicas together.
 
     Attributes:
@@ -85,7 +85,7 @@ class Queueing(NamedTuple):
         arrivals: When requests joined the queue, if their spans begin after the wait.
     """
 
-    workers: Workers
+    workers: InferredWorkers
     begins: dict[Request, int]
     arrivals: dict[Request, int]
 
@@ -160,14 +160,14 @@ def find_queueing_behind_callers(
 
 def unknown_queueing(instances: Instances) -> Queueing:
     """Return the workers of a service whose spans cannot show a queue."""
-    return Queueing(scale_to_instances(Workers(None, 1, "unknown"), instances), {}, {})
+    return Queueing(scale_to_instances(InferredWorkers(None, 1, "unknown"), instances), {}, {})
 
 
-def scale_to_instances(one: Workers, instances: Instances) -> Workers:
+def scale_to_instances(one: InferredWorkers, instances: Instances) -> InferredWorkers:
     """Return the workers of a service from those behind one of its queues."""
     replicas = instances.replicas
     queues = math.ceil(instances.concurrent / replicas)  # of each replica
-    return Workers(
+    return InferredWorkers(
         number=None if one.number is None else one.number * queues * replicas,
         least=one.least * queues * replicas,
         basis=one.basis,
@@ -191,7 +191,7 @@ def _combine_unequal_queues(instances: Instances, *, is_noisy: bool) -> Queueing
     if len(set(numbers)) == 1:
         return None
     number = round(sum(numbers) * instances.concurrent / len(numbers))
-    return Queueing(Workers(number, number, "observed"), begins, arrivals)
+    return Queueing(InferredWorkers(number, number, "observed"), begins, arrivals)
 
 
 def _search_equal_queues(queues: list[list[Request]], *, is_noisy: bool) -> Queueing:
@@ -222,19 +222,19 @@ def _search_equal_queues(queues: list[list[Request]], *, is_noisy: bool) -> Queu
     return Queueing(within, dict(zip(requests, begins.tolist(), strict=True)), {})
 
 
-def _search_within_spans(visits: Visits, *, has_limit: bool, is_noisy: bool) -> Workers:
+def _search_within_spans(visits: Visits, *, has_limit: bool, is_noisy: bool) -> InferredWorkers:
     least, peak = visits.least(), visits.peak
     likelihood = visits.likelihood()
     best = maximise(likelihood, least, peak)
     evidence = likelihood(best) - likelihood(peak)  # with `peak` workers, no request waits
     if has_limit:
         number = best if evidence >= _HINT else peak
-        return Workers(number, number, "observed", queue_limit=peak - number)
+        return InferredWorkers(number, number, "observed", queue_limit=peak - number)
     if evidence < _HINT or _has_another_cause(visits, best, is_noisy=is_noisy):
-        return Workers(None, least, "unknown")
+        return InferredWorkers(None, least, "unknown")
     if evidence >= EVIDENCE:
-        return Workers(best, best, "observed")
-    return Workers(best, least, "estimated")
+        return InferredWorkers(best, best, "observed")
+    return InferredWorkers(best, least, "estimated")
 
 
 def _has_another_cause(visits: Visits, workers: int, *, is_noisy: bool) -> bool:
@@ -274,7 +274,9 @@ def _search_before_spans(
     if ceiling is None:
         return None
     # The users of a load test have a ceiling, too; only spans of clients show the difference.
-    workers = Workers(ceiling.number, ceiling.number, "estimated" if is_entry else "observed")
+    workers = InferredWorkers(
+        ceiling.number, ceiling.number, "estimated" if is_entry else "observed"
+    )
     return _move_waits(workers, requests, ceiling, room)
 
 
@@ -295,7 +297,7 @@ def _measure_room(requests: list[Request], leads: Numbers) -> Numbers:
 
 
 def _move_waits(
-    workers: Workers, requests: list[Request], ceiling: Ceiling, room: Numbers
+    workers: InferredWorkers, requests: list[Request], ceiling: Ceiling, room: Numbers
 ) -> Queueing:
     """Move the waits out of the network's time, and count a worker's turnaround as work."""
     starts = column(requests, "start")
@@ -309,7 +311,7 @@ def _move_waits(
     )
 
 
-def _apply_processes(workers: Workers, instances: Instances) -> Workers:
+def _apply_processes(workers: InferredWorkers, instances: Instances) -> InferredWorkers:
     """Return the workers behind one queue, with what the processes of a pre-fork server show."""
     processes = instances.processes
     if processes is None:
@@ -323,4 +325,4 @@ def _apply_processes(workers: Workers, instances: Instances) -> Workers:
     if collisions < _FEWEST_COLLISIONS or visits.peak > processes:
         return workers
     # Some servers leave further processes idle until all others are busy.
-    return Workers(processes, processes, "estimated")
+    return InferredWorkers(processes, processes, "estimated")

@@ -19,7 +19,7 @@ import numpy as np
 from foundation_lab.learning.groups import column
 from foundation_lab.learning.limits.ceilings import Numbers
 from foundation_lab.learning.limits.sampled_waits import NOTICEABLE
-from foundation_lab.learning.limits.workers import Workers
+from foundation_lab.learning.limits.workers import InferredWorkers
 from foundation_lab.learning.load.arrivals import estimate_rates
 from foundation_lab.recording.traces.requests import NANO, Request
 
@@ -65,7 +65,7 @@ class Bursts(NamedTuple):
 
 def find_bursts(
     services: dict[str, list[Request]],
-    workers: dict[str, Workers],
+    workers: dict[str, InferredWorkers],
     horizon: float,
     sample_rate: float,
 ) -> Bursts | None:

@@ -17,7 +17,7 @@ from itertools import accumulate, cycle, groupby
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 if TYPE_CHECKING:
-    from foundation_lab.learning.plans import Plan, Shape
+    from foundation_lab.learning.plans import RequestPlan, Shape
 
     Column = tuple[Shape, int]
     """A stage and the number of its repetitions."""
@@ -30,14 +30,14 @@ _SHRINKING: Final = 0.75
 """The share of the kinds that is tried next if there are too many columns."""
 
 
-class Row(NamedTuple):
+class AlignedPlan(NamedTuple):
     """A plan, with the column and the number of repetitions of each of its stages."""
 
-    plan: Plan
+    plan: RequestPlan
     places: list[tuple[int, int]]
 
 
-def align(plans: list[Plan], kinds: int) -> tuple[list[Row], int]:
+def align(plans: list[RequestPlan], kinds: int) -> tuple[list[AlignedPlan], int]:
     """Return a row for each plan, and the number of columns.
 
     Args:
@@ -45,7 +45,7 @@ def align(plans: list[Plan], kinds: int) -> tuple[list[Row], int]:
         kinds: The maximum number of kinds. A plan of a further kind is replaced by a similar one.
     """
     own_kinds = [_classify(plan) for plan in plans]
-    members: dict[Kind, list[Plan]] = defaultdict(list)
+    members: dict[Kind, list[RequestPlan]] = defaultdict(list)
     for kind, plan in zip(own_kinds, plans, strict=True):
         members[kind].append(plan)
 
@@ -58,11 +58,11 @@ def align(plans: list[Plan], kinds: int) -> tuple[list[Row], int]:
     for kind, plan in zip(own_kinds, plans, strict=True):
         chosen = representative[kind]
         shown = plan if chosen == kind else next(substitutes[chosen])
-        rows.append(Row(shown, places[chosen]))
+        rows.append(AlignedPlan(shown, places[chosen]))
     return rows, len(columns)
 
 
-def _classify(plan: Plan) -> Kind:
+def _classify(plan: RequestPlan) -> Kind:
     return tuple((shape, len(list(same))) for shape, same in groupby(plan.shapes))
 
 
@@ -146,7 +146,7 @@ def _insert_kind(columns: list[Column], kind: Kind) -> list[Column]:
 
 
 def _places(kind: Kind, columns: list[Column]) -> list[tuple[int, int]] | None:
-    """Return the `Row.places` of a kind; ``None`` if the columns do not contain it."""
+    """Return the `AlignedPlan.places` of a kind; ``None`` if the columns do not contain it."""
     places = []
     place = -1
     for shape, times in kind:

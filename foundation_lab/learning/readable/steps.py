@@ -26,7 +26,7 @@ from foundation_lab.learning.readable.durations import describe_durations
 
 if TYPE_CHECKING:
     from foundation_lab.learning.limits.ceilings import Numbers
-    from foundation_lab.learning.plans import Call, Plan, Stage
+    from foundation_lab.learning.plans import PlannedCall, RequestPlan, Stage
 
 _NEGLIGIBLE: Final = 100
 """Nanoseconds of own time below which a step is left out: they come from rounding."""
@@ -92,7 +92,7 @@ class _Cell(NamedTuple):
     between: list[int]
 
 
-def describe_plans(plans: list[Plan], calls: dict[str, Any], kinds: int) -> Readable:
+def describe_plans(plans: list[RequestPlan], calls: dict[str, Any], kinds: int) -> Readable:
     """Return the steps that describe the plans of an endpoint.
 
     Args:
@@ -103,7 +103,7 @@ def describe_plans(plans: list[Plan], calls: dict[str, Any], kinds: int) -> Read
     lengths = [plan.request.end - plan.request.begin for plan in plans]
     negligible = float(np.median(lengths)) / _NEGLIGIBLE_PART
 
-    def describe(some: list[Plan]) -> Readable:
+    def describe(some: list[RequestPlan]) -> Readable:
         return _Table(some, calls, kinds, negligible).read()
 
     failed = np.array([plan.fails for plan in plans])
@@ -136,7 +136,7 @@ class _Table:
 
     def __init__(
         self,
-        plans: list[Plan],
+        plans: list[RequestPlan],
         calls: dict[str, Any],
         kinds: int,
         negligible: float,
@@ -164,7 +164,7 @@ class _Table:
         steps = self._read_part(np.arange(height), np.arange(width), lead)
         return Readable(steps, self._own)
 
-    def _fill(self, row: int, plan: Plan, places: list[tuple[int, int]]) -> None:
+    def _fill(self, row: int, plan: RequestPlan, places: list[tuple[int, int]]) -> None:
         self._works[row, 0] = plan.works[0]
         first = 0
         for column, times in places:
@@ -277,7 +277,7 @@ class _Table:
             return parallel[0]
         return [{"parallel": [_single(steps) for steps in parallel]}]
 
-    def _read_branch(self, rows: Numbers, branches: list[list[Call]]) -> list[Any]:
+    def _read_branch(self, rows: Numbers, branches: list[list[PlannedCall]]) -> list[Any]:
         """Return the steps of branches that call the same targets."""
         steps = []
         for calls in zip(*branches, strict=True):

@@ -15,7 +15,7 @@ from foundation_lab.recording.aggregates import summaries
 from foundation_lab.recording.aggregates.followed import condensed
 from foundation_lab.recording.aggregates.moments import Moments
 from foundation_lab.recording.aggregates.sketch import Sketch
-from foundation_lab.recording.aggregates.tally import FLAGS, Batch, Tally, Texts
+from foundation_lab.recording.aggregates.tally import FLAGS, Batch, BatchTally, Texts
 from foundation_lab.recording.manifest.schema import STAMPS
 from foundation_lab.recording.storage.parquet_folder import versions
 from foundation_lab.recording.storage.row_numbers import codes_of
@@ -104,7 +104,7 @@ class Aggregates:
 
     @classmethod
     def counted(
-        cls, tally: Tally, facts: Facts, versions: dict[str, str] | None = None
+        cls, tally: BatchTally, facts: Facts, versions: dict[str, str] | None = None
     ) -> Aggregates:
         """Return the current content of a tally; later counts do not change it."""
         return cls(
@@ -373,9 +373,9 @@ AT_ONCE: Final = 2**18
 """The number of events counted at once."""
 
 
-def recount(recording: Events) -> Tally:
+def recount(recording: Events) -> BatchTally:
     """Return the tally of a recording."""
-    tally = Tally()
+    tally = BatchTally()
     spine = pl.concat(recording.batches(columns=["event", "service"]))
     for name, facts in recording.tables.items():
         frame = recording.frame(StoredName(name))
@@ -391,7 +391,7 @@ def partial_aggregates(
     recording: Events, fields: Mapping[type[Event], Sequence[str]]
 ) -> Aggregates:
     """Aggregate only some fields of some built-in service events."""
-    tally, tables, subject = Tally(), recording.tables, "service_id"
+    tally, tables, subject = BatchTally(), recording.tables, "service_id"
     for event, wanted in fields.items():
         if (name := event.event_name) not in tables:
             continue

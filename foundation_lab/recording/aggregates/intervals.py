@@ -30,7 +30,7 @@ _LARGEST_EXPONENT: Final = 500
 """A bound that keeps `math.exp` from overflowing; the interval is then 0 to 1 in any case."""
 
 
-class Interval(NamedTuple):
+class IntervalEstimate(NamedTuple):
     """An estimate with its interval and, for a difference, the p-value of "no difference"."""
 
     estimate: float | None = None
@@ -39,7 +39,7 @@ class Interval(NamedTuple):
     p_value: float | None = None
 
 
-def mean(values: Sequence[float], confidence: float) -> Interval:
+def mean(values: Sequence[float], confidence: float) -> IntervalEstimate:
     """Return the mean with Student's t interval, which needs two values, all finite.
 
     >>> [round(each, 9) for each in mean([1.0, 3.0], confidence=0.5)[:3]]
@@ -47,9 +47,9 @@ def mean(values: Sequence[float], confidence: float) -> Interval:
     """
     count = len(values)
     if not count:
-        return Interval()
+        return IntervalEstimate()
     if count < LEAST_RUNS or not all(map(math.isfinite, values)):
-        return Interval(sum(values) / count)
+        return IntervalEstimate(sum(values) / count)
     average = math.fsum(values) / count
     average = min(max(average, min(values)), max(values))  # equal values must give that value
     deviations = [value - average for value in values]
@@ -58,16 +58,18 @@ def mean(values: Sequence[float], confidence: float) -> Interval:
     return _student(float(average), standard_error, count, confidence)
 
 
-def share(values: Sequence[float], confidence: float) -> Interval:
+def share(values: Sequence[float], confidence: float) -> IntervalEstimate:
     """Return the mean of shares with a t interval of its log odds, which stays within 0 to 1."""
     linear = mean(values, confidence)
     if linear.estimate is None or linear.high is None or linear.high == linear.estimate:
         return linear
     low, high = _by_log_odds(linear.estimate, linear.high - linear.estimate)
-    return Interval(linear.estimate, low, high)
+    return IntervalEstimate(linear.estimate, low, high)
 
 
-def weighted_mean(values: Sequence[float], counts: Sequence[float], confidence: float) -> Interval:
+def weighted_mean(
+    values: Sequence[float], counts: Sequence[float], confidence: float
+) -> IntervalEstimate:
     """Return the mean of all runs' items together, given each run's mean and number of items.
 
     >>> weighted_mean([1.0, 5.0], [30, 10], 0.95).estimate
@@ -83,7 +85,7 @@ def weighted_mean(values: Sequence[float], counts: Sequence[float], confidence: 
     return _student(pooled, error, len(values), confidence)
 
 
-def rate(shares: Sequence[float], counts: Sequence[float], confidence: float) -> Interval:
+def rate(shares: Sequence[float], counts: Sequence[float], confidence: float) -> IntervalEstimate:
     """Return the share of all runs' items together, given each run's share and number of items.
 
     The interval follows the differences between runs, because failures come in bursts. But runs
@@ -99,17 +101,17 @@ def rate(shares: Sequence[float], counts: Sequence[float], confidence: float) ->
         return share(shares, confidence)
     low, high = _by_log_odds(pooled, linear_high - pooled)
     binomial = wilson(pooled * total, total, confidence)
-    return Interval(pooled, min(low, binomial.low or 0.0), max(high, binomial.high or 0.0))
+    return IntervalEstimate(pooled, min(low, binomial.low or 0.0), max(high, binomial.high or 0.0))
 
 
-def wilson(hits: float, count: float, confidence: float) -> Interval:
+def wilson(hits: float, count: float, confidence: float) -> IntervalEstimate:
     """Return a share of independent trials with Wilson's score interval (1927).
 
     >>> [round(each, 3) for each in wilson(5, 5, 0.95)[:3]]
     [1.0, 0.566, 1.0]
     """
     if not count:
-        return Interval()
+        return IntervalEstimate()
     misses = count - hits
     z = _normal_quantile(confidence)
     z_squared = z * z
@@ -118,22 +120,22 @@ def wilson(hits: float, count: float, confidence: float) -> Interval:
     half_width = z * spread / (count + z_squared)
     low = centre - half_width if hits else 0.0
     high = centre + half_width if misses else 1.0
-    return Interval(hits / count, low, high)
+    return IntervalEstimate(hits / count, low, high)
 
 
-def flag_difference(pairs: Sequence[tuple[bool, bool]], confidence: float) -> Interval:
+def flag_difference(pairs: Sequence[tuple[bool, bool]], confidence: float) -> IntervalEstimate:
     """Return how much more often the second flag of a pair is true than the first.
 
     The interval is that of Bonett and Price (2012), the test the exact one of McNemar.
     """
     count = len(pairs)
     if not count:
-        return Interval()
+        return IntervalEstimate()
     gains = pairs.count((False, True))
     losses = pairs.count((True, False))
     estimate = (gains - losses) / count
     if count < LEAST_RUNS:
-        return Interval(estimate)
+        return IntervalEstimate(estimate)
 
     # The method adds one gain and one loss.
     adjusted_count = count + 2
@@ -144,7 +146,7 @@ def flag_difference(pairs: Sequence[tuple[bool, bool]], confidence: float) -> In
     half_width = _normal_quantile(confidence) * math.sqrt(variance)
     low = max(-1.0, centre - half_width)
     high = min(1.0, centre + half_width)
-    return Interval(estimate, low, high, _sign_test(gains, losses))
+    return IntervalEstimate(estimate, low, high, _sign_test(gains, losses))
 
 
 def holm(p_values: Sequence[float | None], confidence: float) -> list[bool | None]:
@@ -171,7 +173,7 @@ def pooled_quantile(samples: Sequence[Sample], q: float) -> float:
     return float(_pooled(samples).quantile(q)[0])
 
 
-def percentile(samples: Sequence[Sample], q: float, confidence: float) -> Interval:
+def percentile(samples: Sequence[Sample], q: float, confidence: float) -> IntervalEstimate:
     """Return a quantile of the values of all runs together.
 
     The share of values below the quantile varies between runs. Its interval, on the scale of log
@@ -182,10 +184,10 @@ def percentile(samples: Sequence[Sample], q: float, confidence: float) -> Interv
     """
     merged = Merged(samples)
     if merged.is_empty:
-        return Interval()
+        return IntervalEstimate()
     estimate = merged.quantile(q)
     if not merged.has_interval(q):
-        return Interval(estimate)
+        return IntervalEstimate(estimate)
 
     residuals, (bucket, _) = merged.residuals(q), _position(merged.total, q)
     half_width = mean(residuals.tolist(), confidence).high or 0.0
@@ -196,7 +198,7 @@ def percentile(samples: Sequence[Sample], q: float, confidence: float) -> Interv
     _, highest_q = _by_log_odds(q, half_width * widening_above)
     low = min(merged.quantile(lowest_q), merged.lows[bucket])
     high = max(merged.quantile(highest_q), merged.highs[bucket])
-    return Interval(estimate, low, high)
+    return IntervalEstimate(estimate, low, high)
 
 
 class Merged:
@@ -288,7 +290,9 @@ def _normal_quantile(confidence: float) -> float:
     return NormalDist().inv_cdf((1 + confidence) / 2)
 
 
-def _student(estimate: float, standard_error: float, count: int, confidence: float) -> Interval:
+def _student(
+    estimate: float, standard_error: float, count: int, confidence: float
+) -> IntervalEstimate:
     from scipy.special import stdtr, stdtrit  # noqa: PLC0415  (heavy)
 
     degrees_of_freedom = count - 1
@@ -298,7 +302,7 @@ def _student(estimate: float, standard_error: float, count: int, confidence: flo
         p_value = 2 * float(stdtr(degrees_of_freedom, -abs(estimate) / standard_error))
     else:
         p_value = 0.0 if estimate else 1.0
-    return Interval(estimate, estimate - half_width, estimate + half_width, p_value)
+    return IntervalEstimate(estimate, estimate - half_width, estimate + half_width, p_value)
 
 
 def _sign_test(gains: int, losses: int) -> float:

@@ -226,7 +226,7 @@ class Sample(msgspec.Struct, frozen=True, omit_defaults=True, dict=True):
         )
 
 
-class Samples:
+class SampleBatch:
     """The `Sample` of each of many short arrays, sketched in one pass and kept in a few arrays."""
 
     def __init__(self, arrays: Sequence[Floats]) -> None:

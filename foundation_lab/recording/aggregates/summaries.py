@@ -31,7 +31,13 @@ from foundation_lab.errors import InvalidRecording, too_deep
 from foundation_lab.output.reservation import Output
 from foundation_lab.recording.aggregates.moments import Moments
 from foundation_lab.recording.aggregates.sketch import Sketch
-from foundation_lab.recording.aggregates.tally import SUCCESSFUL, TIMES, Group, Kind, Tally
+from foundation_lab.recording.aggregates.tally import (
+    SUCCESSFUL,
+    TIMES,
+    BatchTally,
+    EventCounts,
+    ServiceCounts,
+)
 from foundation_lab.recording.manifest.schema import Facts
 from foundation_lab.recording.storage.parquet_folder import require_version
 from foundation_lab.telemetry.events.request import Finished
@@ -106,7 +112,7 @@ class Summaries(msgspec.Struct, frozen=True):
     times_digest: str = ""
 
 
-def summarise(tally: Tally) -> dict[str, EventSummary]:
+def summarise(tally: BatchTally) -> dict[str, EventSummary]:
     """Return a copy of a tally's current content, sorted by event name."""
     return {
         name: EventSummary(
@@ -118,7 +124,7 @@ def summarise(tally: Tally) -> dict[str, EventSummary]:
     }
 
 
-def successful_of(tally: Tally) -> dict[str, Measured]:
+def successful_of(tally: BatchTally) -> dict[str, Measured]:
     """Return a copy of the durations of a tally's successful requests, by client."""
     kind = tally.kinds.get(Finished.event_name)
     if kind is None:
@@ -129,7 +135,7 @@ def successful_of(tally: Tally) -> dict[str, Measured]:
     }
 
 
-def times_of(tally: Tally) -> dict[str, dict[str, float]]:
+def times_of(tally: BatchTally) -> dict[str, dict[str, float]]:
     """Return the sum of the times of the events that start or end work, by name and service."""
     return {
         name: {
@@ -208,7 +214,7 @@ def _from_version_1(summaries: Summaries) -> Summaries:
     return msgspec.structs.replace(summaries, successful=successful)
 
 
-def _service(tally: Tally, kind: Kind, group: Group) -> ServiceSummary:
+def _service(tally: BatchTally, kind: EventCounts, group: ServiceCounts) -> ServiceSummary:
     labels: dict[str, dict[str, int]] = {}
     for field, value, count in tally.labels(kind, group):
         labels.setdefault(field, {})[value] = count

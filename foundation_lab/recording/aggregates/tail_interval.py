@@ -45,7 +45,7 @@ _LEAST_OBSERVATIONS: Final = 0.3
 
 def reported_percentile(
     samples: Sequence[Sample], q: float, confidence: float
-) -> intervals.Interval:
+) -> intervals.IntervalEstimate:
     """Return `intervals.percentile`, with a higher upper end if its tail is mostly a few bursts."""
     from scipy.special import betaincinv, chdtri, stdtrit  # noqa: PLC0415  (heavy)
 

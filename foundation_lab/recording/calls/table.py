@@ -17,7 +17,7 @@ from foundation_lab.output.memory import free_bytes
 from foundation_lab.recording.cache.remembered import forget, if_remembered, remembered
 from foundation_lab.recording.calls.roles import call_parts, has_role, kinds_with_role, leaf_kinds
 from foundation_lab.recording.causes.parents import enclosing_calls, spans_of
-from foundation_lab.recording.manifest.followed_work import Failure
+from foundation_lab.recording.manifest.followed_work import ItemFailure
 from foundation_lab.recording.storage.columnwise import conformed, constant, empty
 from foundation_lab.recording.storage.row_numbers import or_null
 from foundation_lab.telemetry.call_parts import FROM_FIELDS
@@ -115,14 +115,14 @@ def call_ends() -> list[StoredName]:
     return [StoredName(name) for name, part in catalogue.call_parts().items() if part.completes]
 
 
-def failure_of_call(end: Record) -> Failure | None:
+def failure_of_call(end: Record) -> ItemFailure | None:
     """Return the outcome and error of the call that an event completes, unless it succeeded."""
     part: Any = catalogue[end.name].call_part
     error = str(part.error or end.get(part.fields.get("error", "error")) or "")
     outcome = part.outcome or end.get(part.fields.get("outcome", "outcome"))
     if outcome is None:
         outcome = _OUTCOME_OF_ERROR.get(error, "error") if error else "ok"
-    return None if outcome == "ok" else Failure(str(outcome), error)
+    return None if outcome == "ok" else ItemFailure(str(outcome), error)
 
 
 def has_calls(recording: Events) -> bool:

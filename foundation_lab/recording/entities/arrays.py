@@ -34,7 +34,7 @@ def keys(owners: Array, times: Array | float) -> Array:
     return both
 
 
-class Timeline:
+class OwnerIndex:
     """An index of records by owner and time.
 
     Args:

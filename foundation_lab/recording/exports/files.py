@@ -6,7 +6,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from foundation_lab._interface.suggestions import explains_keywords
-from foundation_lab.output.ownership import Kind
+from foundation_lab.output.ownership import OutputKind
 from foundation_lab.output.reservation import reserved
 from foundation_lab.recording.exports.chrome import chrome_lines
 from foundation_lab.recording.exports.otlp import otlp_lines
@@ -130,4 +130,4 @@ def _no_export(file: Path) -> str | None:
     return None if MARK in head or not head else "is not an export, so it will not be replaced"
 
 
-EXPORTED: Final = Kind("file", _no_export)
+EXPORTED: Final = OutputKind("file", _no_export)

@@ -32,7 +32,7 @@ FAULT_COLUMNS: Final = ("time", "service", "fault_id", "kind", "parameters", "pl
 """The columns of the faults in a `Backdrop`; their ends have the first three."""
 
 _SOURCE: Final = "foundation_lab"
-"""The key in `attrs` of pandas under which a frame keeps its `Source`."""
+"""The key in `attrs` of pandas under which a frame keeps its `FrameOrigin`."""
 
 _SAMPLE_RATE: Final = "_foundation_lab_sample_rate"
 _START: Final = "_foundation_lab_start"
@@ -56,7 +56,7 @@ _ONE_KIND: Final = {
 """The results of pandas' `infer_dtype` for objects that Arrow converts with their meaning."""
 
 
-class Source(NamedTuple):
+class FrameOrigin(NamedTuple):
     """What a frame of `Recording.to_pandas` keeps of its recording, also when it is filtered.
 
     Attributes:
@@ -193,18 +193,18 @@ def with_columns(given: Any, columns: Iterable[pl.Series]) -> Any:
     return table.iloc[:, 0].rename(given.name) if is_one_series else table
 
 
-def indexed_by_time(rows: pl.DataFrame, source: Source) -> pd.DataFrame:
+def indexed_by_time(rows: pl.DataFrame, source: FrameOrigin) -> pd.DataFrame:
     """Return rows of a recording as a frame of pandas whose index is the column `time`."""
     frame = rows.to_pandas().set_index("time")
     frame.attrs[_SOURCE] = source._asdict()  # pandas writes `attrs` to Parquet as JSON
     return frame
 
 
-def source_of(frame: Any) -> Source | None:
+def source_of(frame: Any) -> FrameOrigin | None:
     """Return what a frame keeps of its recording; nothing if it has its own regular windows."""
     if not is_pandas(frame) or _SOURCE not in frame.attrs or is_resampled(frame):
         return None
-    return Source(**frame.attrs[_SOURCE])
+    return FrameOrigin(**frame.attrs[_SOURCE])
 
 
 def with_facts_of(source: Any, rows: pl.DataFrame) -> pl.DataFrame:

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     import pandas as pd
 
     from foundation_lab.recording.events import Events
-    from foundation_lab.units.clock import Clock
+    from foundation_lab.units.clock import WallClock
 
 Frame = TypeVar("Frame")
 Unit = Literal["us", "ns"]
@@ -28,7 +28,7 @@ _FIRST_YEAR, _LAST_YEAR = 1678, 2261
 _TIMES: Final = ("time", "start", "end", "since")
 
 
-def dated(given: Frame, clock: Clock, columns: Sequence[str]) -> Frame:
+def dated(given: Frame, clock: WallClock, columns: Sequence[str]) -> Frame:
     """Return a frame with dates in place of seconds; see `Recording.dated`."""
     clock.origin("dated()")
     frame = dataframes.to_polars(given)
@@ -57,11 +57,11 @@ def indexed(calls: pl.DataFrame, recording: Events) -> pd.DataFrame:
     ]
     start = None if clock.start is None else dates(pl.Series([0.0]), clock).item().isoformat()
     facts = recording.facts
-    source = dataframes.Source(start, since, until, facts.sample_rate)
+    source = dataframes.FrameOrigin(start, since, until, facts.sample_rate)
     return dataframes.indexed_by_time(calls.with_columns(times), source)
 
 
-def dates(seconds: pl.Series, clock: Clock, unit: Unit = "us") -> pl.Series:
+def dates(seconds: pl.Series, clock: WallClock, unit: Unit = "us") -> pl.Series:
     """Return times as dates in the zone of a clock; unchanged without wall-clock time.
 
     polars has zones only for offsets of whole hours. Other offsets give local dates without a zone.

@@ -16,7 +16,7 @@ StateName: TypeAlias = Literal[
 """The stored name of a `measures.items.State` of unfinished work."""
 
 
-class Failure(NamedTuple):
+class ItemFailure(NamedTuple):
     """The `outcome` and `error` of an item that failed. The error may be empty."""
 
     outcome: str

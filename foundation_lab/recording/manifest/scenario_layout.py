@@ -14,7 +14,7 @@ _OF_A_REPLICA = re.compile(r"(?P<set>.+)-\d+(?P<pool>:.+)?")
 
 
 @dataclass(frozen=True)
-class Layout:
+class ScenarioLayout:
     """The services of a scenario; empty for a function.
 
     Attributes:
@@ -30,7 +30,7 @@ class Layout:
     queues: tuple[str, ...] = ()
 
     @classmethod
-    def of(cls, scenario: Mapping[str, Any] | None) -> Layout:
+    def of(cls, scenario: Mapping[str, Any] | None) -> ScenarioLayout:
         """Return the layout of a scenario that is given as plain data, as in `Facts.scenario`."""
         services = (scenario or {}).get("services", {})
         queues = (each["queue"] for each in services.values() if each["kind"] == "consumer")

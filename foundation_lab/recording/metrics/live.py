@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Sequence
 
     from foundation_lab.recording.events import Events
-    from foundation_lab.recording.metrics.sampling import Track
+    from foundation_lab.recording.metrics.sampling import MetricTrack
     from foundation_lab.recording.recorder import Recorder
     from foundation_lab.telemetry.event import Field
     from foundation_lab.telemetry.metrics.metric import Metric
@@ -91,7 +91,7 @@ class LiveSamples(Samples):
         track.read = read
         self.tracks[Gauge, name] = track
 
-    def _read_metric(self, given: Metric | str) -> tuple[Metric, Track[Any]]:
+    def _read_metric(self, given: Metric | str) -> tuple[Metric, MetricTrack[Any]]:
         metric, track = super()._read_metric(given)
         if self._has_ended and self.last is None:
             self._report(
@@ -142,7 +142,7 @@ class LiveSamples(Samples):
     def _tables(self) -> tuple[Collection[str], FieldsOf]:
         return self._recorder.emitted_fields()
 
-    def _add(self, track: Track[Any]) -> None:
+    def _add(self, track: MetricTrack[Any]) -> None:
         track.skips_negatives = isinstance(track.metric, Counter) and not self._may_raise
         self._feed()  # the other metrics: from here on, all events so far have been read
         if self._history is not None and self._recorder.rows:

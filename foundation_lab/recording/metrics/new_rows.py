@@ -10,7 +10,7 @@ import polars as pl
 
 from foundation_lab.recording.aggregates.tally import FLAGS, Texts, values_of
 from foundation_lab.recording.metrics.rows import (
-    Rows,
+    NamedEvents,
     Wanted,
     empty_rows,
     interleaved,
@@ -26,8 +26,8 @@ if TYPE_CHECKING:
 
     from foundation_lab.recording.aggregates.sketch import Floats
     from foundation_lab.recording.recorder import Recorder
-    from foundation_lab.recording.storage.columns import Column
-    from foundation_lab.recording.storage.tables import Table
+    from foundation_lab.recording.storage.columns import TypedColumn
+    from foundation_lab.recording.storage.tables import EventColumns
 
 
 Source = tuple[str, bool]
@@ -53,12 +53,12 @@ class NewRows:
         self.wanted: dict[Source, Wanted] = {}
         self.first_time: float | None = None
         self._recorder = recorder
-        self._rows: dict[Source, list[Rows]] = {}
+        self._rows: dict[Source, list[NamedEvents]] = {}
         self._spine = recorder.time
         self._begin = 0
         recorder.readers.append(self)
 
-    def take(self) -> dict[Source, list[Rows]]:
+    def take(self) -> dict[Source, list[NamedEvents]]:
         """Return the rows since the last call, with the keys of `wanted`."""
         self._recorder._pack(least=1)
         self.read()
@@ -90,13 +90,15 @@ class NewRows:
                 rows = interleaved(parts, [places for _, places in new])
                 self._rows.setdefault(source, []).append(rows)
 
-    def _new(self, event: str, kinds: NDArray[np.uint16]) -> list[tuple[Table, NDArray[np.int64]]]:
+    def _new(
+        self, event: str, kinds: NDArray[np.uint16]
+    ) -> list[tuple[EventColumns, NDArray[np.int64]]]:
         """Return the tables of an event that have new rows, and the positions of those rows."""
         tables = [self._recorder.tables[n] for n in stored_names(event, self._recorder.tables)]
         found = ((table, np.flatnonzero(kinds == table.number)) for table in tables)
         return [(table, places) for table, places in found if len(places)]
 
-    def _fields(self, table: Table, times: Floats, wanted: Wanted) -> Rows:
+    def _fields(self, table: EventColumns, times: Floats, wanted: Wanted) -> NamedEvents:
         """Read a table's last rows. The common types bypass polars, which is slow for few rows."""
         rows, begin = empty_rows(times), table.packed - len(times)
         texts = self._recorder.codebook.texts
@@ -123,21 +125,21 @@ class NewRows:
         return rows
 
 
-def _integer_labels(column: Column, begin: int) -> Texts:
+def _integer_labels(column: TypedColumn, begin: int) -> Texts:
     numbers, codes = np.unique(values_of(column, begin), return_inverse=True)
     texts = list(map(str, numbers.tolist()))
     is_null = numbers == NULLS[column.kind]
     return Texts(np.where(is_null, -1, np.arange(len(numbers)))[codes], texts)
 
 
-def _numbers(column: Column, begin: int) -> Floats:
+def _numbers(column: TypedColumn, begin: int) -> Floats:
     if column.kind == "float":
         return values_of(column, begin)  # type: ignore[no-any-return]
     numbers = values_of(column, begin)
     return np.where(numbers == NULLS[column.kind], np.nan, numbers)
 
 
-def _series(column: Column, begin: int, texts: list[str]) -> pl.Series:
+def _series(column: TypedColumn, begin: int, texts: list[str]) -> pl.Series:
     """Return a column's values from a row on, with the type that they have in a recording."""
     if column.kind in NULLS:
         values = pl.Series(values_of(column, begin))

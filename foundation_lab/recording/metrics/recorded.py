@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from collections.abc import Collection, Sequence
 
     from foundation_lab.recording.events import Events
-    from foundation_lab.recording.metrics.sampling import Track
+    from foundation_lab.recording.metrics.sampling import MetricTrack
     from foundation_lab.telemetry.unmatched import FieldsOf
 
 
@@ -43,7 +43,7 @@ class RecordedSamples(Samples):
                 last - 1 if reached(last * every, until) and reached(until, last * every) else last
             )
 
-    def _add(self, track: Track[Any]) -> None:
+    def _add(self, track: MetricTrack[Any]) -> None:
         if self._in_model:
             refuse_typo(self._selection(track), *self._tables())
         if self.last is not None and self._first is not None:
@@ -61,7 +61,7 @@ class RecordedSamples(Samples):
             track.tick = self._first
             track.advance(self.last)
 
-    def _warn(self, track: Track[Any], *, is_final: bool = True) -> None:
+    def _warn(self, track: MetricTrack[Any], *, is_final: bool = True) -> None:
         super()._warn(track, is_final=is_final)
 
     def _require_fields(self, metric: Metric) -> None:
@@ -94,7 +94,7 @@ def first_tick(recording: Events, every: float) -> int | None:
     return tick_number(first.item(), every) if len(first) else None
 
 
-def feed(track: Track[Any], recording: Events) -> None:
+def feed(track: MetricTrack[Any], recording: Events) -> None:
     """Add the recorded events to a track."""
     metric = track.metric
     wanted = Wanted(set(metric.fields), set() if metric.value is None else {metric.value})

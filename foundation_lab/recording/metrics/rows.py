@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from foundation_lab.recording.events import Events
 
 
-class Rows(NamedTuple):
+class NamedEvents(NamedTuple):
     """Events of one name, in order of sequence.
 
     Attributes:
@@ -46,7 +46,7 @@ class Wanted(NamedTuple):
     numbers: set[str]
 
 
-def recorded_rows(recording: Events, event: str, wanted: Wanted) -> Rows | None:
+def recorded_rows(recording: Events, event: str, wanted: Wanted) -> NamedEvents | None:
     """Return the recorded events of one name, or ``None`` if there are none."""
     tables, parts, sequences = recording.tables, [], []
     for name in stored_names(event, tables):
@@ -64,12 +64,12 @@ def recorded_rows(recording: Events, event: str, wanted: Wanted) -> Rows | None:
     return interleaved(parts, sequences) if parts else None
 
 
-def empty_rows(times: Floats) -> Rows:
+def empty_rows(times: Floats) -> NamedEvents:
     """Return rows without fields, for `read_labels` and `read_numbers` to fill."""
-    return Rows(times, {}, {}, Wanted(set(), set()))
+    return NamedEvents(times, {}, {}, Wanted(set(), set()))
 
 
-def read_labels(rows: Rows, field: str, values: pl.Series | None, *, is_json: bool) -> None:
+def read_labels(rows: NamedEvents, field: str, values: pl.Series | None, *, is_json: bool) -> None:
     """Add a field to `rows` as labels; `values` is ``None`` if the events lack it."""
     if values is None or values.dtype == pl.List:
         rows.texts[field] = Texts(np.full(len(rows.times), -1), ())
@@ -81,7 +81,7 @@ def read_labels(rows: Rows, field: str, values: pl.Series | None, *, is_json: bo
         rows.unusable.texts.add(field)
 
 
-def read_numbers(rows: Rows, field: str, values: pl.Series | None) -> None:
+def read_numbers(rows: NamedEvents, field: str, values: pl.Series | None) -> None:
     """Add a field to `rows` as numbers; `values` is ``None`` if the events lack it."""
     if values is None:
         rows.numbers[field] = np.full(len(rows.times), np.nan)
@@ -92,7 +92,7 @@ def read_numbers(rows: Rows, field: str, values: pl.Series | None) -> None:
         rows.unusable.numbers.add(field)
 
 
-def interleaved(parts: Sequence[Rows], sequences: Sequence[NDArray[Any]]) -> Rows:
+def interleaved(parts: Sequence[NamedEvents], sequences: Sequence[NDArray[Any]]) -> NamedEvents:
     """Return the rows of the one or two tables of a name, in order of their `sequences`."""
     if len(parts) == 1:
         return parts[0]
@@ -109,7 +109,7 @@ def interleaved(parts: Sequence[Rows], sequences: Sequence[NDArray[Any]]) -> Row
         texts[field] = Texts(joined(first.codes, shifted), [*first.texts, *second.texts])
     numbers = {field: joined(each, other.numbers[field]) for field, each in one.numbers.items()}
     unusable = Wanted(*map(set.union, one.unusable, other.unusable))
-    return Rows(joined(one.times, other.times), texts, numbers, unusable)
+    return NamedEvents(joined(one.times, other.times), texts, numbers, unusable)
 
 
 def _as_labels(values: pl.Series, *, is_json: bool) -> pl.Series:

@@ -17,7 +17,7 @@ from foundation_lab.telemetry.metrics.defaults import all_defaults, base_name, f
 from foundation_lab.telemetry.metrics.metric import label_name
 from foundation_lab.telemetry.metrics.series import Latest, Series
 from foundation_lab.telemetry.pattern import stored_names
-from foundation_lab.telemetry.shared_names import Reader, filtered_fields
+from foundation_lab.telemetry.shared_names import EventReader, filtered_fields
 from foundation_lab.telemetry.unmatched import Selection, why_absent, why_unmatched
 from foundation_lab.units.instants import tick_number, window_number
 
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from collections.abc import Collection, Iterator, Mapping, Sequence
 
     from foundation_lab.recording.metrics.grouping import Ints, Labels
-    from foundation_lab.recording.metrics.sampling import Block, Exposed, Track
+    from foundation_lab.recording.metrics.sampling import Block, Exposed, MetricTrack
     from foundation_lab.telemetry.event import Field
     from foundation_lab.telemetry.metrics.metric import Metric
     from foundation_lab.telemetry.promql.expression import Expression
@@ -37,7 +37,7 @@ _NONE = np.empty(0)
 class _Known(NamedTuple):
     """Where `Samples.latest` finds the series of a name, and their labels."""
 
-    track: Track[Any]
+    track: MetricTrack[Any]
     size: int
     exposed: Exposed
     rows: Ints
@@ -66,14 +66,14 @@ class Samples(ABC):
             raise ValueError(message)
         self.every = float(every)
         self.last: int | None = None
-        self.tracks: dict[tuple[type[Metric], str], Track[Any]] = {}
+        self.tracks: dict[tuple[type[Metric], str], MetricTrack[Any]] = {}
         self._keep = keep
         self._in_model = in_model
         self._known: dict[str, _Known] = {}
-        self._defaults: set[Track[Any]] = set()
+        self._defaults: set[MetricTrack[Any]] = set()
         self._reported: set[str] = set()
 
-    def declare(self, metric: Metric) -> Track[Any]:
+    def declare(self, metric: Metric) -> MetricTrack[Any]:
         """Add a metric, unless it is known.
 
         Raises:
@@ -220,7 +220,7 @@ class Samples(ABC):
     # -- Private -------------------------------------------------------------------------------
 
     @abstractmethod
-    def _add(self, track: Track[Any]) -> None:
+    def _add(self, track: MetricTrack[Any]) -> None:
         """Feed a new track with the events so far."""
 
     def _update(self) -> None:  # noqa: B027  (recorded samples do not change)
@@ -238,7 +238,7 @@ class Samples(ABC):
     def _run(self) -> object:
         """Return the recording, or the recorder of a run in progress."""
 
-    def _read_metric(self, given: Metric | str) -> tuple[Metric, Track[Any]]:
+    def _read_metric(self, given: Metric | str) -> tuple[Metric, MetricTrack[Any]]:
         """Return a metric and its updated track, and warn if it has missed events."""
         metric = self._named(given) if isinstance(given, str) else given
         is_default = isinstance(given, str) and (type(metric), metric.name) not in self.tracks
@@ -249,7 +249,7 @@ class Samples(ABC):
         self._warn(track)
         return metric, track
 
-    def _warn(self, track: Track[Any], *, is_final: bool = False) -> None:
+    def _warn(self, track: MetricTrack[Any], *, is_final: bool = False) -> None:
         """Warn once about each reason why a metric has missed events.
 
         Unless the run has ended (`is_final`), an event that is absent may still occur.
@@ -264,20 +264,20 @@ class Samples(ABC):
         for reason in filter(None, (mismatch, *sorted(track.problems))):
             self._report(f"{selection.reader} {reason}")
 
-    def _warn_if_shared(self, track: Track[Any]) -> None:
+    def _warn_if_shared(self, track: MetricTrack[Any]) -> None:
         metric = track.metric
         fields = (*filtered_fields(metric.where), *filter(None, [metric.value]))
-        reader = Reader(self._selection(track).reader, metric.event, fields)
+        reader = EventReader(self._selection(track).reader, metric.event, fields)
         reader.check(self._run(), *self._tables(), in_model=self._in_model)
 
-    def _why_valueless(self, track: Track[Any]) -> str | None:
+    def _why_valueless(self, track: MetricTrack[Any]) -> str | None:
         metric = track.metric
         is_unexplained = track.has_events and not track.has_values and not track.problems
         if is_unexplained and stored_names(metric.event, self._others()):
             return f"has no values, because {metric.value!r} was always None or NaN. Emit a number."
         return None
 
-    def _selection(self, track: Track[Any]) -> Selection:
+    def _selection(self, track: MetricTrack[Any]) -> Selection:
         metric = track.metric
         # A default metric has the labels of the built-in event, which a namesake need not have.
         labels = () if track in self._defaults else sorted(metric.fields)
@@ -290,7 +290,7 @@ class Samples(ABC):
             self._reported.add(message)
             warn_without_failing(message)
 
-    def _track(self, name: str) -> Track[Any] | None:
+    def _track(self, name: str) -> MetricTrack[Any] | None:
         """Return the track with the series that rules find under a name; ``None`` if unknown."""
         track = next((each for each in self.tracks.values() if name in each.exposed), None)
         if track is None:
@@ -321,7 +321,7 @@ class Samples(ABC):
         raise UnknownName.among("metric", name, names or [m.name for m in all_defaults(others)])
 
 
-def _between(track: Track[Any], exposed: Exposed, begin: int, end: int) -> tuple[int, Block]:
+def _between(track: MetricTrack[Any], exposed: Exposed, begin: int, end: int) -> tuple[int, Block]:
     """Return `Levels.between`, with rows of NaN for the series that began after the last tick."""
     first, block = exposed.levels.between(begin, end)
     if (missing := len(track.series) * exposed.rows - len(block)) > 0:
@@ -330,7 +330,7 @@ def _between(track: Track[Any], exposed: Exposed, begin: int, end: int) -> tuple
 
 
 def _rows(
-    track: Track[Any], exposed: Exposed, selected: Mapping[str, str]
+    track: MetricTrack[Any], exposed: Exposed, selected: Mapping[str, str]
 ) -> Iterator[tuple[int, Labels, str]]:
     """Yield the row, the labels and the part of each series that has the selected labels."""
     names = track.metric.labels
@@ -340,7 +340,7 @@ def _rows(
                 yield exposed.row(number) + place, labels, part
 
 
-def _texts(track: Track[Any], exposed: Exposed, labels: Labels, part: str) -> dict[str, str]:
+def _texts(track: MetricTrack[Any], exposed: Exposed, labels: Labels, part: str) -> dict[str, str]:
     """Return the labels of a series by name; missing ones are left out."""
     named = zip(track.metric.labels, labels, strict=True)
     texts = {label: text for label, text in named if text is not None}

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
     from foundation_lab.recording.aggregates.sketch import Floats
     from foundation_lab.recording.metrics.grouping import Ints
-    from foundation_lab.recording.metrics.rows import Rows, Wanted
+    from foundation_lab.recording.metrics.rows import NamedEvents, Wanted
 
     Block = NDArray[np.float64]
     """One row per series, one column per tick; NaN before a series begins."""
@@ -110,7 +110,7 @@ class Exposed(NamedTuple):
         return (series + 1) * self.rows - len(self.parts)
 
 
-class Events(NamedTuple):
+class SeriesEvents(NamedTuple):
     """The time, the number of the series and the value of each event."""
 
     times: Floats
@@ -118,8 +118,8 @@ class Events(NamedTuple):
     values: Floats
 
 
-class Period(NamedTuple):
-    """The events of `width` ticks from `first` on; see `Events`.
+class TickEvents(NamedTuple):
+    """The events of `width` ticks from `first` on; see `SeriesEvents`.
 
     `columns` has the tick of each event, counted from `first`.
     """
@@ -131,7 +131,7 @@ class Period(NamedTuple):
     values: Floats
 
 
-class Track(ABC, Generic[M]):
+class MetricTrack(ABC, Generic[M]):
     """The samples of one metric; `every` and `keep` are those of `Samples`.
 
     Attributes:
@@ -160,11 +160,11 @@ class Track(ABC, Generic[M]):
         self.series: dict[Labels, int] = {}
         self._numbering = Numbering(self.series)
         self._every = every
-        self._events: list[Events] = []
-        self._last: Events | None = None  # the events of the last tick
+        self._events: list[SeriesEvents] = []
+        self._last: SeriesEvents | None = None  # the events of the last tick
         self.exposed = dict(zip(metric.names, self._expose(keep), strict=True))
 
-    def feed(self, rows: Rows) -> None:
+    def feed(self, rows: NamedEvents) -> None:
         """Add events, in order of their times."""
         metric, times = self.metric, rows.times
         fields = [rows.texts[field] for field in metric.by]
@@ -187,7 +187,9 @@ class Track(ABC, Generic[M]):
                 times, values = times[chosen], values[chosen]
                 fields = [Texts(texts.codes[chosen], texts.texts) for texts in fields]
         if len(times):
-            self._events.append(Events(times, self._numbering.numbers(fields, len(times)), values))
+            self._events.append(
+                SeriesEvents(times, self._numbering.numbers(fields, len(times)), values)
+            )
 
     def advance(self, last: int) -> None:
         """Calculate the samples up to a tick."""
@@ -214,9 +216,11 @@ class Track(ABC, Generic[M]):
             ends = np.array([latest(tick * self._every) for tick in range(self.tick, last + 1)])
             columns = ends.searchsorted(times)
             final, due = columns.searchsorted((width - 1, width))
-        self._calculate(Period(self.tick, width, columns[:due], series[:due], values[:due]))
-        self._last = Events(times[final:due], series[final:due], values[final:due])
-        self._events = [Events(times[due:], series[due:], values[due:])] if due < len(times) else []
+        self._calculate(TickEvents(self.tick, width, columns[:due], series[:due], values[:due]))
+        self._last = SeriesEvents(times[final:due], series[final:due], values[final:due])
+        self._events = (
+            [SeriesEvents(times[due:], series[due:], values[due:])] if due < len(times) else []
+        )
         self.tick = last + 1
 
     def _note_unusable(self, unusable: Wanted) -> None:
@@ -236,10 +240,10 @@ class Track(ABC, Generic[M]):
         return (Exposed(Levels(keep)),)
 
     @abstractmethod
-    def _calculate(self, period: Period) -> None:
+    def _calculate(self, period: TickEvents) -> None:
         """Calculate the samples of the next ticks."""
 
-    def _add(self, exposed: Exposed, period: Period) -> None:
+    def _add(self, exposed: Exposed, period: TickEvents) -> None:
         """Add values to running totals, in which each part includes the parts before it."""
         first, width, columns, places, values = period
         series, parts = len(self.series), len(exposed.parts)
@@ -264,13 +268,13 @@ class Track(ABC, Generic[M]):
         exposed.levels.put(first, totals)
 
 
-_NONE = Events(np.empty(0), np.empty(0, dtype=np.int64), np.empty(0))
+_NONE = SeriesEvents(np.empty(0), np.empty(0, dtype=np.int64), np.empty(0))
 
 
-class CounterTrack(Track[Counter]):
+class CounterTrack(MetricTrack[Counter]):
     """The running total of a counter."""
 
-    def _calculate(self, period: Period) -> None:
+    def _calculate(self, period: TickEvents) -> None:
         if not self.metric.by:
             self.series.setdefault((), 0)
         if (period.values < 0).any():
@@ -285,10 +289,10 @@ class CounterTrack(Track[Counter]):
         self._add(total, period)
 
 
-class GaugeTrack(Track[Gauge]):
+class GaugeTrack(MetricTrack[Gauge]):
     """The last value, which holds until the next one."""
 
-    def _calculate(self, period: Period) -> None:
+    def _calculate(self, period: TickEvents) -> None:
         (exposed,) = self.exposed.values()
         block = np.full((len(self.series), period.width + 1), np.nan)
         block[:, 0] = exposed.levels.before(period.first, len(self.series))
@@ -298,7 +302,7 @@ class GaugeTrack(Track[Gauge]):
         exposed.levels.put(period.first, held[:, 1:])
 
 
-class HistogramTrack(Track[Histogram]):
+class HistogramTrack(MetricTrack[Histogram]):
     """Cumulative counts by upper bound, the sum and the count."""
 
     def _expose(self, keep: int | None) -> tuple[Exposed, ...]:
@@ -306,7 +310,7 @@ class HistogramTrack(Track[Histogram]):
         buckets = Exposed(Levels(keep), "le", bounds, len(bounds))
         return buckets, Exposed(Levels(keep)), Exposed(buckets.levels, rows=len(bounds))
 
-    def _calculate(self, period: Period) -> None:
+    def _calculate(self, period: TickEvents) -> None:
         if not self.metric.by:
             self.series.setdefault((), 0)
         series, values = period.series, period.values
@@ -316,7 +320,7 @@ class HistogramTrack(Track[Histogram]):
         self._add(total, period)
 
 
-class SummaryTrack(Track[Summary]):
+class SummaryTrack(MetricTrack[Summary]):
     """Quantiles of the values in a window that ends with the tick."""
 
     holds: ClassVar[bool] = False
@@ -327,7 +331,7 @@ class SummaryTrack(Track[Summary]):
         quantiles = tuple(map(number_text, self.metric.quantiles))
         return (Exposed(Levels(keep), "quantile", quantiles, len(quantiles)),)
 
-    def _calculate(self, period: Period) -> None:
+    def _calculate(self, period: TickEvents) -> None:
         first, width, columns, series, values = period
         self._distributions.put(first, columns + first, series, values)
         (exposed,) = self.exposed.values()
@@ -342,9 +346,9 @@ class SummaryTrack(Track[Summary]):
         exposed.levels.put(first, block.reshape(-1, width))
 
 
-def track_of(metric: Metric, every: float, keep: int | None) -> Track[Any]:
-    """Return the track of a metric; see `Track`."""
-    kinds: dict[type[Metric], type[Track[Any]]] = {
+def track_of(metric: Metric, every: float, keep: int | None) -> MetricTrack[Any]:
+    """Return the track of a metric; see `MetricTrack`."""
+    kinds: dict[type[Metric], type[MetricTrack[Any]]] = {
         Counter: CounterTrack,
         Gauge: GaugeTrack,
         Histogram: HistogramTrack,

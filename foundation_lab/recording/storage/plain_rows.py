@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence
 
     from foundation_lab.recording.recorder import Recorder
-    from foundation_lab.recording.storage.columns import Buffer, Column
+    from foundation_lab.recording.storage.columns import Buffer, TypedColumn
 
 _ID_BYTES = 16
 
@@ -120,7 +120,7 @@ class PlainRows:
         codes = _numbers(self._recorder.emitters.correlation)
         return list(accumulate(map(RANDOM_ID.__eq__, codes)))
 
-    def _value(self, column: Column, number: Any) -> Any:
+    def _value(self, column: TypedColumn, number: Any) -> Any:
         if number is None or column.kind in NUMBERS:
             return number
         if column.kind == "bool":
@@ -132,7 +132,7 @@ class PlainRows:
         return None if code == NO_CODE else self._texts[code]
 
 
-def _stored(column: Column, rows: range) -> Iterator[Any]:
+def _stored(column: TypedColumn, rows: range) -> Iterator[Any]:
     """Yield the numbers or codes in some rows of a column, with ``None`` for each null."""
     numbers, missing = _numbers(column.values), set(column.missing)
     null = NULLS.get(column.kind, NO_CODE)

@@ -17,9 +17,9 @@ from foundation_lab.recording.storage.columns import (
     NO_CODE,
     Buffer,
     Codebook,
-    Column,
     Frozen,
     FrozenNumber,
+    TypedColumn,
     clear_for_reuse,
     kind_of,
     kind_of_value,
@@ -85,7 +85,7 @@ class TypeMismatch(NamedTuple):
         )
 
 
-class Table:
+class EventColumns:
     """The events of one name.
 
     Attributes:
@@ -116,7 +116,7 @@ class Table:
         self.number = number
         self.width = 1 if cls is None else max(1, len(fields_of(cls)))
         self.pending: list[Any] = []
-        self.columns: dict[str, Column] = {}
+        self.columns: dict[str, TypedColumn] = {}
         self.units: dict[str, str] = {}
         self.subject: str | None = None
         self.mutable: tuple[int, ...] = ()
@@ -132,7 +132,7 @@ class Table:
             return
         subject = subject_of(cls)
         for field in fields_of(cls):
-            self.columns[field.name] = Column(
+            self.columns[field.name] = TypedColumn(
                 kind_of(field.type), codebook, optional=field.optional
             )
             if field.unit is not None:
@@ -148,7 +148,7 @@ class Table:
         self._codebook = codebook
         for name, column in self.columns.items():
             optional = column.optional or self.cls is None
-            self.columns[name] = Column(column.kind, codebook, optional=optional)
+            self.columns[name] = TypedColumn(column.kind, codebook, optional=optional)
 
     @property
     def rows(self) -> int:
@@ -257,7 +257,7 @@ class Table:
                     if value is None or name in self.columns:
                         continue
                     kind = "float" if is_number else kind_of_value(value)
-                    self.columns[name] = Column(kind, self._codebook, optional=True)
+                    self.columns[name] = TypedColumn(kind, self._codebook, optional=True)
                     self.columns[name].pad(self.packed)
                     if is_number:
                         self.units[name] = "1"
@@ -351,7 +351,7 @@ def _frozen(value: Any) -> Any:
     value = plain_duration(value)
     if isinstance(value, _SCALARS):
         return value
-    text = Column(kind_of_value(value), Codebook(), optional=True).freeze(value)
+    text = TypedColumn(kind_of_value(value), Codebook(), optional=True).freeze(value)
     is_missing = type(value).__name__ in {"NAType", "NaTType"}  # numbers may follow these
     if isinstance(text, Frozen) and (is_missing or isinstance(value, Decimal | timedelta)):
         return FrozenNumber(text)

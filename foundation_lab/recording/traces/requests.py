@@ -111,7 +111,7 @@ class Traces(msgspec.Struct):
     notes: list[str]
 
 
-class Table(NamedTuple):
+class RequestTable(NamedTuple):
     """The same as `Traces`, with a row for each request.
 
     Attributes:
@@ -130,7 +130,7 @@ def traces_of(recording: Events, *, whole: bool = False) -> Traces:
     return Traces(requests_in(rows), originals, notes)
 
 
-def table_of(recording: Events, *, whole: bool = False) -> Table:
+def table_of(recording: Events, *, whole: bool = False) -> RequestTable:
     """Return the requests of a recording; with `whole`, also beyond `MAX_SPANS`.
 
     Raises:
@@ -167,7 +167,7 @@ def table_of(recording: Events, *, whole: bool = False) -> Table:
 
     rows = rows.with_columns(is_grpc=pl.col("sequence").is_in(_grpc_calls(recording).implode()))
     rows, originals = _renamed(_in_order(rows))
-    return Table(rows, originals, notes)
+    return RequestTable(rows, originals, notes)
 
 
 def _grpc_calls(recording: Events) -> pl.Series:
@@ -177,7 +177,7 @@ def _grpc_calls(recording: Events) -> pl.Series:
 
 
 def requests_in(rows: pl.DataFrame) -> list[Request]:
-    """Return an object for each row of a `Table`, which may have lost whole traces."""
+    """Return an object for each row of a `RequestTable`, which may have lost whole traces."""
     columns = {name: _values(rows[name]) for name in Request.__struct_fields__ if name in rows}
     columns |= {"calls": [[] for _ in range(len(rows))], "begin": columns["start"]}
     fields = [columns[name] for name in Request.__struct_fields__ if name != "holds"]
@@ -223,7 +223,7 @@ def _values(column: pl.Series) -> list[Any]:
 
 
 def _in_order(rows: pl.DataFrame) -> pl.DataFrame:
-    """Return the rows of a `Table`."""
+    """Return the rows of a `RequestTable`."""
     callers, starts, ends, sent, received = (
         rows[name].to_numpy() for name in ("caller", "start", "end", "sent", "received")
     )

@@ -22,7 +22,7 @@ from foundation_lab.recording.work.custom_events import own_ends, own_work_of
 from foundation_lab.tables.roles import statuses
 from foundation_lab.tables.roles.failure_marks import (
     ROLE_OF_NAME,
-    Mark,
+    FailureMark,
     any_of,
     condition_of,
     marks_in,
@@ -74,7 +74,7 @@ def disputes_in(run: Events) -> Mapping[str, Dispute]:
 
 
 def _dispute(
-    run: Events, rows: pl.DataFrame, marks: list[Mark], harmless: list[str]
+    run: Events, rows: pl.DataFrame, marks: list[FailureMark], harmless: list[str]
 ) -> Dispute | None:
     """Compare the outcomes of some rows with the marks, and with the errors that are `harmless`."""
     if not (harmless or any(mark.bad for mark in marks)):

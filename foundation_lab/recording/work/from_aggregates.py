@@ -23,7 +23,7 @@ from foundation_lab.recording.aggregates.sketch import Sample, Sketch
 from foundation_lab.recording.aggregates.summaries import Measured
 from foundation_lab.recording.aggregates.tally import OTHER
 from foundation_lab.recording.frames.time_units import has_own_clock
-from foundation_lab.recording.manifest.followed_work import Failure
+from foundation_lab.recording.manifest.followed_work import ItemFailure
 from foundation_lab.recording.sessions.labels import noun_for
 from foundation_lab.recording.work import custom_events, final_states, kinds, overdue
 from foundation_lab.telemetry.context import OUTCOME_OF_EXCEPTION
@@ -71,7 +71,7 @@ class Trail(NamedTuple):
         """All events that end an item."""
         return self.successes + self.failures
 
-    def failure_in(self, end: Record, words: Sequence[str]) -> Failure | None:
+    def failure_in(self, end: Record, words: Sequence[str]) -> ItemFailure | None:
         """Return the outcome and error of one of the `ends`, unless it is a success.
 
         `words` are the `outcome_words` of the run, which decide what a span's outcome means.
@@ -79,18 +79,22 @@ class Trail(NamedTuple):
         error = str(end.get("error") or end.get("reason") or "")
         if end.name in self.failures:
             cause = str(end.get("kind") or error)  # of a span, or of a message or a session
-            return Failure(_OUTCOMES.get(cause, "error"), error)
+            return ItemFailure(_OUTCOMES.get(cause, "error"), error)
         if not self.has_outcomes:
             return None
         outcome = str(end.get(self.outcome, "ok"))
         if self.kind in {*kinds.KINDS, JOBS.kind}:
-            return None if outcome == "ok" else Failure(outcome, error)
+            return None if outcome == "ok" else ItemFailure(outcome, error)
         if error := str(end.get("error") or ""):
             return (
-                None if custom_events.successes_among_errors([error]) else Failure("error", error)
+                None
+                if custom_events.successes_among_errors([error])
+                else ItemFailure("error", error)
             )
         meaning = custom_events.meaning_of(outcome, words) if end.get("outcome") else "ok"
-        return None if meaning == "ok" else Failure(meaning, "" if meaning == outcome else outcome)
+        return (
+            None if meaning == "ok" else ItemFailure(meaning, "" if meaning == outcome else outcome)
+        )
 
 
 _OUTCOMES: Final = OUTCOME_OF_EXCEPTION | {

@@ -10,7 +10,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from foundation_lab.analytics.fault_effects.degradation import TOLERANCE
-from foundation_lab.analytics.stats.decision import Outcome
+from foundation_lab.analytics.stats.decision import Conclusion
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence
@@ -46,8 +46,8 @@ def headlines(evidence: Evidence) -> list[str]:
     if not evidence.has_streams:
         return []
     anomalies, trends = evidence.anomalies, evidence.trends
-    found = [anomalies.headline] if anomalies.outcome == Outcome.FOUND else []
-    if trends.outcome == Outcome.FOUND:
+    found = [anomalies.headline] if anomalies.outcome == Conclusion.FOUND else []
+    if trends.outcome == Conclusion.FOUND:
         largest = trends.frame.row(0, named=True)
         # Both analyses find a step or an incident, which is stated only once.
         if (not found or largest["shape"] == "gradual") and not _is_stated_rise(largest, evidence):
@@ -63,7 +63,7 @@ def additions(evidence: Evidence) -> Iterator[Addition]:
     for result in (evidence.anomalies, evidence.trends):
         addition = Addition(result, [], [])
         for number, row in enumerate(result.frame.iter_rows(named=True)):
-            if row["outcome"] != Outcome.FOUND or None in (row["start"], row["end"]):
+            if row["outcome"] != Conclusion.FOUND or None in (row["start"], row["end"]):
                 continue
             if _is_slight(row):
                 continue
@@ -79,7 +79,7 @@ def additions(evidence: Evidence) -> Iterator[Addition]:
 def has_correlation(evidence: Evidence) -> bool:
     """Return whether `lab.correlations` found something."""
     result = evidence.correlations if evidence.has_streams else None
-    return result is not None and result.outcome == Outcome.FOUND
+    return result is not None and result.outcome == Conclusion.FOUND
 
 
 def is_restated(row: Mapping[str, Any], incidents: Sequence[Incident]) -> bool:

@@ -9,10 +9,10 @@ from typing import Final
 
 from foundation_lab.analytics.fault_effects.counterfactual import (
     Counterfactual,
+    EpisodeFinding,
     FaultEffects,
-    Finding,
 )
-from foundation_lab.analytics.fault_effects.episodes import Episode, period_of
+from foundation_lab.analytics.fault_effects.episodes import FaultEpisode, period_of
 from foundation_lab.analytics.fault_effects.fault_table import FaultRow, fault_rows
 from foundation_lab.analytics.objectives.error_budget import Split
 from foundation_lab.analytics.objectives.verdicts import Verdict
@@ -51,7 +51,7 @@ class Faults:
         counterfactual: The rerun without any fault. It may exist despite an obstacle to the others.
     """
 
-    findings: Sequence[Finding] = ()
+    findings: Sequence[EpisodeFinding] = ()
     impact: Impact | None = None
     obstacle: str | None = None
     counterfactual: Counterfactual | None = None
@@ -116,9 +116,11 @@ def faults_of(run: Recording, *, may_call_function: bool, most_events: int | Non
         without_any = counterfactual_for_report(run)
 
     if not measured.ledger.kinds and (isinstance(without_any, str) or not without_any.ledger.kinds):
-        episode = Episode(tuple(measured.faults), period_of(measured.faults, run.horizon[1]), ())
+        episode = FaultEpisode(
+            tuple(measured.faults), period_of(measured.faults, run.horizon[1]), ()
+        )
         rerun = None if isinstance(without_any, str) else without_any
-        return Faults([Finding(episode, [], has_struck=False)], counterfactual=rerun)
+        return Faults([EpisodeFinding(episode, [], has_struck=False)], counterfactual=rerun)
     if not isinstance(without_any, str) and not measured.begins_like(without_any):
         without_any = "a rerun differs even before the first fault"
     if isinstance(without_any, str):

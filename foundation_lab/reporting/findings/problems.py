@@ -59,7 +59,7 @@ _DESCRIBED_ELSEWHERE: Final = {
 """Agents report these failures with their reasons, and SimPy models withdraw work by design."""
 
 
-class Problem(NamedTuple):
+class StreamProblem(NamedTuple):
     """One symptom of one stream, or of the calls to one service.
 
     Attributes:
@@ -104,7 +104,7 @@ class Losses(NamedTuple):
         return self.errors + self.stuck
 
 
-def problems_of(evidence: Evidence) -> list[Problem]:
+def problems_of(evidence: Evidence) -> list[StreamProblem]:
     """Return the problems in a run, most severe symptom first."""
     timed = timed_work(evidence)
     found = [problem for work in timed for problem in _stalls(work)]
@@ -163,18 +163,18 @@ def losses_in(
     return [Losses(*row) for row in columns.T.tolist()]
 
 
-def _stalls(work: Work) -> list[Problem]:
+def _stalls(work: Work) -> list[StreamProblem]:
     if work.standstill is not None:
         group = work.groups[0] if len(work.groups) == 1 else None
-        return [Problem("stalled", work.kind, group, seconds=work.standstill)]
+        return [StreamProblem("stalled", work.kind, group, seconds=work.standstill)]
     return [
-        Problem("stalled", work.kind, group, seconds=verdict.standstill)
+        StreamProblem("stalled", work.kind, group, seconds=verdict.standstill)
         for group, verdict in work.open_work.items()
         if verdict.standstill is not None
     ]
 
 
-def _losses(evidence: Evidence) -> Iterator[Problem]:
+def _losses(evidence: Evidence) -> Iterator[StreamProblem]:
     """Yield the stuck and the failed work that no row of the fault table accounts for."""
     main = main_work(evidence.recording)
     # Other work, such as a span within a request, may fail without harm to any user.
@@ -190,11 +190,11 @@ def _losses(evidence: Evidence) -> Iterator[Problem]:
     for stream, (total, errors, stuck, unknown), scope in counted:
         kind = stream.kind
         if stuck and kind.name in can_hang:
-            yield Problem("stuck", kind, stream.group, stuck, total, scope=scope)
+            yield StreamProblem("stuck", kind, stream.group, stuck, total, scope=scope)
         is_widespread = failed[kind.name] > USUAL_FAILURES * totals[kind.name]
         is_notable = errors >= _FEWEST or errors > total / 2 or is_widespread
         if kind.name in can_fail and errors > USUAL_FAILURES * total and is_notable:
-            yield Problem(
+            yield StreamProblem(
                 "failed", kind, stream.group, errors, total, scope=scope, is_open=unknown > 0
             )
 
@@ -239,7 +239,7 @@ def _outside_faults(evidence: Evidence, streams: Sequence[Stream]) -> list[tuple
     return list(zip(losses_in(outside, run, run.horizon), scopes, strict=True))
 
 
-def _held_up(work: Work) -> Iterator[Problem]:
+def _held_up(work: Work) -> Iterator[StreamProblem]:
     """Yield the unusually old work that was still in flight when the run ended."""
     if work.unfinished.is_empty():
         return
@@ -251,11 +251,11 @@ def _held_up(work: Work) -> Iterator[Problem]:
             continue
         too_long = int(np.sum(items.is_in(State.DRAINING) & (items.duration > items.elapsed)))
         if too_long >= _FEWEST:
-            yield Problem("too long", work.kind, group, too_long)
+            yield StreamProblem("too long", work.kind, group, too_long)
         durations = items.duration[items.is_in(State.LATE_OK)]
         if is_much_late and len(durations):
             total = int((~items.is_in(State.IN_FLIGHT)).sum())
-            yield Problem("late", work.kind, group, len(durations), total, durations.max())
+            yield StreamProblem("late", work.kind, group, len(durations), total, durations.max())
 
 
 def _is_unusually_old(items: Items) -> bool:
@@ -266,7 +266,7 @@ def _is_unusually_old(items: Items) -> bool:
     return bool(np.median(ages) > np.quantile(durations, 1 - NOTABLE_SHARE))
 
 
-def _backlogs_of_rerun(evidence: Evidence) -> Iterator[Problem]:
+def _backlogs_of_rerun(evidence: Evidence) -> Iterator[StreamProblem]:
     """Yield the kinds of work that are overloaded even without the faults."""
     if evidence.faults.counterfactual is None:
         return
@@ -275,13 +275,13 @@ def _backlogs_of_rerun(evidence: Evidence) -> Iterator[Problem]:
         is_judged = name not in _DESCRIBED_ELSEWHERE and not work.is_lost.any()
         if is_judged and ends_with_backlog(work, start, end):
             waiting = int(work.is_open.sum())
-            yield Problem("backlog", kinds[name], None, waiting, len(work), scope="rerun")
+            yield StreamProblem("backlog", kinds[name], None, waiting, len(work), scope="rerun")
 
 
-def _backlog(run: Recording, left_out: Container[str]) -> list[Problem]:
+def _backlog(run: Recording, left_out: Container[str]) -> list[StreamProblem]:
     """Return the service with the most work still waiting at the end, if that is a backlog."""
     crowded = [
-        Problem("backlog", _CALLS, usage.resource, usage.still_waiting, usage.requests)
+        StreamProblem("backlog", _CALLS, usage.resource, usage.still_waiting, usage.requests)
         for usage in service_usage(run)
         if usage.resource not in left_out
         and usage.still_waiting

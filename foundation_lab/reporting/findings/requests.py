@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from foundation_lab.analytics.waterfalls.requests import Example
     from foundation_lab.recording.work.kinds import Kind
     from foundation_lab.reporting.findings.evidence import Evidence
-    from foundation_lab.units.clock import Clock
+    from foundation_lab.units.clock import WallClock
 
 USUAL_FAILURES: Final = 0.01
 """The share of the work that may fail in a recording in which nothing went wrong. This is a
@@ -138,7 +138,7 @@ def failing_route(evidence: Evidence) -> str | None:
     return f"{part} of the {all_failures:,} failures are of {code(route)}, {often}"
 
 
-def described(example: Example, heading: str, clock: Clock) -> list[Line]:
+def described(example: Example, heading: str, clock: WallClock) -> list[Line]:
     """Return where the time of a request went, if it took any."""
     took, end = duration_text(example.request["duration"]), clock.text(example.request["time"])
     return [(heading, f"{took}, ended at {end}: {example.spent}.")] if example.spent else []

@@ -35,7 +35,7 @@ from foundation_lab.recording.work.kinds import JOURNEYS, REQUESTS, Work, main_w
 from foundation_lab.reporting.findings import changes, components
 from foundation_lab.reporting.findings.agents import ended_twice, unannounced
 from foundation_lab.reporting.findings.problems import (
-    Problem,
+    StreamProblem,
     batch_queues,
     kinds_in_fault_table,
     losses_in,
@@ -48,7 +48,7 @@ from foundation_lab.units.formatting import count_text, duration_text, share_tex
 if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
     from foundation_lab.reporting.findings.evidence import Evidence
-    from foundation_lab.units.clock import Clock
+    from foundation_lab.units.clock import WallClock
 
 _MAJORITY: Final = 0.5
 """A bottleneck below this utilisation and share of the latency has headroom."""
@@ -247,7 +247,7 @@ def _unserved(run: Recording) -> list[str]:
     ][:LISTED]
 
 
-def _lines(problems: list[Problem], clock: Clock) -> list[str]:
+def _lines(problems: list[StreamProblem], clock: WallClock) -> list[str]:
     """Return a line for each problem, abbreviating if many streams share a symptom."""
     lines = []
     for symptom in dict.fromkeys(problem.symptom for problem in problems):
@@ -258,7 +258,7 @@ def _lines(problems: list[Problem], clock: Clock) -> list[str]:
     return lines
 
 
-def _clause(problem: Problem, problems: list[Problem], clock: Clock) -> str:
+def _clause(problem: StreamProblem, problems: list[StreamProblem], clock: WallClock) -> str:
     noun, template = noun_of(problem.kind, problem.group), _SYMPTOMS[problem.symptom]
     if problem.symptom == "failed":
         # The overview counts stuck work as failed, so this line must give the same sum.

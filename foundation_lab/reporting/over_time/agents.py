@@ -8,7 +8,7 @@ from typing import Final
 import polars as pl
 
 from foundation_lab.analytics.inputs.frames import require_recording
-from foundation_lab.analytics.plots.windows import Windows
+from foundation_lab.analytics.plots.windows import AxisWindows
 from foundation_lab.charts.drawing.canvas import empty_chart
 from foundation_lab.charts.drawing.chart import Chart
 from foundation_lab.charts.drawing.marks import Dash
@@ -64,7 +64,7 @@ def coordination(
     if window is None and len(sessions):
         count = min(max(len(sessions) // _SESSIONS_PER_WINDOW, _FEWEST_WINDOWS), _MOST_WINDOWS)
         window = nice_width(timeline.span, count)
-    windows = Windows(timeline, window)
+    windows = AxisWindows(timeline, window)
     messages = Panel("messages", PER_SECOND, _message_rates(recording, windows))
     if sessions.is_empty():
         return lines(title, timeline, [messages], notes=[windows.note])
@@ -86,7 +86,7 @@ def coordination(
     return lines(title, timeline, panels, finding=finding, notes=[windows.note])
 
 
-def _message_rates(recording: Recording, windows: Windows) -> list[Curve]:
+def _message_rates(recording: Recording, windows: AxisWindows) -> list[Curve]:
     dropped = recording.frame(MessageDropped, ["time", "reason"])
     is_late = pl.col("reason") == TOO_LATE
     kinds: tuple[tuple[str, pl.DataFrame, str, Dash], ...] = (

@@ -26,7 +26,7 @@ from foundation_lab.analytics.verdicts.run_verdicts import shown_verdicts
 from foundation_lab.charts.drawing.canvas import empty_chart
 from foundation_lab.charts.drawing.chart import Chart
 from foundation_lab.charts.drawing.timeline import Timeline
-from foundation_lab.charts.shapes.curves import Curve, Limit, Panel
+from foundation_lab.charts.shapes.curves import Curve, LimitLine, Panel
 from foundation_lab.charts.shapes.lines import lines
 from foundation_lab.charts.shapes.scale import Data, finite
 from foundation_lab.prose import plain
@@ -107,7 +107,7 @@ def _left(name: str, times: Data, left: Data, **options: Any) -> Curve:
 def _chart(
     time: Timeline, curves: Sequence[Curve], finding: str = "", notes: Sequence[str] = ()
 ) -> Chart:
-    panel = Panel("", SHARE, curves, quantity="budget left", limits=[Limit(0)], from_zero=False)
+    panel = Panel("", SHARE, curves, quantity="budget left", limits=[LimitLine(0)], from_zero=False)
     notes = ["below 0, the objective is missed", *notes]
     return lines(_TITLE, time, [panel], finding=finding, notes=notes, plural="objectives")
 

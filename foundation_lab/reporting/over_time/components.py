@@ -11,7 +11,7 @@ from foundation_lab.analytics.inputs.frames import require_recording
 from foundation_lab.analytics.overview.components import cache_tracks, with_values
 from foundation_lab.analytics.overview.levels import Level, capacities
 from foundation_lab.analytics.plots.utilisation import utilisation
-from foundation_lab.analytics.plots.windows import Windows
+from foundation_lab.analytics.plots.windows import AxisWindows
 from foundation_lab.analytics.run_names import names_in
 from foundation_lab.analytics.utilisation.reading import Usage
 from foundation_lab.charts.drawing.canvas import empty_chart
@@ -147,7 +147,7 @@ def queue_depth(recording: Recording, *, wall_clock: bool | None = None) -> Char
 def hit_ratio(recording: Recording, *, wall_clock: bool | None = None) -> Chart:
     """Return the share of each cache's lookups that were hits."""
     require_recording(recording)
-    title, windows = "Cache hit ratio", Windows(Timeline.of(recording, wall_clock=wall_clock))
+    title, windows = "Cache hit ratio", AxisWindows(Timeline.of(recording, wall_clock=wall_clock))
     caches = cache_tracks(recording, windows.grid.edges)
     busiest = sorted(caches, key=lambda cache: -cache.totals["lookups"])
     if not busiest:

@@ -11,7 +11,7 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.analytics.inputs.frames import require_recording
-from foundation_lab.analytics.plots.windows import Windows
+from foundation_lab.analytics.plots.windows import AxisWindows
 from foundation_lab.analytics.series.counters import IS_COUNTER, RATE
 from foundation_lab.charts.drawing.canvas import empty_chart
 from foundation_lab.charts.drawing.chart import Chart
@@ -78,7 +78,7 @@ def event_rates(
     if len(groups) > MOST_SERIES:
         groups, others = groups[: MOST_SERIES - 1], groups[MOST_SERIES - 1 :]
         groups.append((f"{len(others)} others", [event for _, own in others for event in own]))
-    windows = Windows(Timeline.of(recording, wall_clock=wall_clock), window)
+    windows = AxisWindows(Timeline.of(recording, wall_clock=wall_clock), window)
     curves = []
     for name, own in groups:
         rows = pl.concat(recording.frame(StoredName(event), ["time"]) for event in own)
@@ -115,7 +115,7 @@ def metric(
 
     title = shortened(str(metric))
     timeline = Timeline.of(recording, wall_clock=wall_clock)
-    window = Windows(timeline, window).grid.length
+    window = AxisWindows(timeline, window).grid.length
     shown = metric
     if isinstance(metric, Histogram):
         shown = Summary(

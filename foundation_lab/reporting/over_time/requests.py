@@ -12,7 +12,7 @@ import polars as pl
 
 from foundation_lab.analytics.calls.recordings import Calls, as_recording
 from foundation_lab.analytics.inputs.selection import selects
-from foundation_lab.analytics.plots.windows import Windows, notes_on_bounds
+from foundation_lab.analytics.plots.windows import AxisWindows, notes_on_bounds
 from foundation_lab.analytics.run_names import names_in
 from foundation_lab.analytics.streams.ledger import items_of
 from foundation_lab.charts.drawing.canvas import empty_chart
@@ -98,7 +98,7 @@ def latency(
         return empty_chart(title, f"No request finished with the outcome {outcome!r}.")
     if not all(items.has_latency.any() for items in streams.values()):
         return empty_chart(title, "The requests were logged without durations.")
-    windows = Windows(Timeline.of(recording, wall_clock=wall_clock), window)
+    windows = AxisWindows(Timeline.of(recording, wall_clock=wall_clock), window)
     figures = windows.grid.measure(streams, *_PERCENTILE_DASHES)
     values = {name: windows.grid.by_stream(figures.drawn(name)) for name in _PERCENTILE_DASHES}
     names, on_bounds = names_in(recording, with_resources=False), notes_on_bounds([figures])
@@ -157,7 +157,7 @@ def throughput(
     finished = finished_by(recording, client)
     if finished.is_empty():
         return empty_chart(title, "No request finished in this recording.")
-    windows = Windows(Timeline.of(recording, wall_clock=wall_clock), window)
+    windows = AxisWindows(Timeline.of(recording, wall_clock=wall_clock), window)
     ending = pl.col("outcome").fill_null("ok")  # `outcome_style` names it
     known = pl.when(ending.is_in(OUTCOMES)).then(ending).otherwise(pl.lit("error"))
     bars = []
@@ -224,10 +224,10 @@ def comparison(
         max(one.end for one in timelines.values()),
     )
     timeline = Timeline.of(next(iter(recordings.values())), period)
-    shared = Windows(timeline, window)
+    shared = AxisWindows(timeline, window)
     measured, rates, tails = [], [], []
     for name, own in timelines.items():
-        windows = Windows(own, shared.grid.length)
+        windows = AxisWindows(own, shared.grid.length)
         measured.append(windows.grid.measure({name: requests[name]}, "throughput", "p99"))
         rates.append(windows.curve(str(name), measured[-1]["throughput"]))
         tails.append(windows.curve(str(name), measured[-1].drawn("p99")))
@@ -292,7 +292,7 @@ def _streams(
     return streams
 
 
-def _highest_p99(clients: list[str], lows: Numbers, windows: Windows, *, is_bound: bool) -> str:
+def _highest_p99(clients: list[str], lows: Numbers, windows: AxisWindows, *, is_bound: bool) -> str:
     """Return a sentence on the highest p99, given its lower bounds by client and window."""
     if np.isnan(lows).all():
         return ""

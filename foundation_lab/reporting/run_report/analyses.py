@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Final
 from foundation_lab.analytics.analyses.breakdown.selection import leading_spans
 from foundation_lab.analytics.analyses.slow_spans import has_inner_spans
 from foundation_lab.analytics.overview import tables
-from foundation_lab.analytics.stats.decision import Outcome
+from foundation_lab.analytics.stats.decision import Conclusion
 from foundation_lab.documents.blocks import Figure, Paragraph, Role, Section
 from foundation_lab.documents.table import Table
 from foundation_lab.experiments.explain.problem import problem_named
@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from foundation_lab.documents.card import Card
     from foundation_lab.documents.result import Result
     from foundation_lab.recording.recording import Recording
-    from foundation_lab.reporting.run_report.request import Request
+    from foundation_lab.reporting.run_report.request import ReportRequest
 
 _RESTATED: Final = (
     "the largest change is reported above",
@@ -38,17 +38,19 @@ _MOST_STREAMS: Final = 20
 """The streams that a notebook cell or the terminal lists."""
 
 
-def result_of(analyse: Callable[[Recording], Result]) -> Callable[[Request], Iterator[Section]]:
+def result_of(
+    analyse: Callable[[Recording], Result],
+) -> Callable[[ReportRequest], Iterator[Section]]:
     """Return the content of a section that shows any analysis of the run under its own title."""
 
-    def content(request: Request) -> Iterator[Section]:
+    def content(request: ReportRequest) -> Iterator[Section]:
         result = analyse(request.run)
         yield _section(result, list(result._blocks()))
 
     return content
 
 
-def story(request: Request) -> Iterator[Section]:
+def story(request: ReportRequest) -> Iterator[Section]:
     """Yield `lab.explain` for the first problem, with the reruns that `lab.impact` has left."""
     run, faults = request.run, request.evidence.faults
     problem = problem_named(run.facts, None)
@@ -67,13 +69,13 @@ def story(request: Request) -> Iterator[Section]:
     yield Section(result._topic, result._blocks(), anchor="explanation")
 
 
-def timeline(request: Request) -> Iterator[Section]:
+def timeline(request: ReportRequest) -> Iterator[Section]:
     """Yield the chart of `lab.overview`, unless the run has no work or that would take too long."""
     if (result := request.overview) is not None and request.has_timeline:
         yield Section("", result._timeline(), anchor="overview")
 
 
-def whole_run(request: Request) -> Iterator[Section]:
+def whole_run(request: ReportRequest) -> Iterator[Section]:
     """Yield the metrics of each stream."""
     if (result := request.overview) is None:
         return
@@ -85,13 +87,13 @@ def whole_run(request: Request) -> Iterator[Section]:
     yield Section("", [table, *cautions, Paragraph(card.footer, Role.METHOD)], anchor="totals")
 
 
-def details(request: Request) -> Iterator[Section]:
+def details(request: ReportRequest) -> Iterator[Section]:
     """Yield the exact peaks, the errors of each stream, and the figures of the components."""
     if (result := request.overview) is not None:
         yield Section(tables.DETAILS, tables.details(result._runs), anchor="details")
 
 
-def in_brief(request: Request) -> Iterator[Section]:
+def in_brief(request: ReportRequest) -> Iterator[Section]:
     """Yield the headlines of the correlations and the breakdown. The appendix has the rest."""
     evidence = request.evidence
     if evidence.has_streams and evidence.correlations is not None and _explains(request):
@@ -100,14 +102,14 @@ def in_brief(request: Request) -> Iterator[Section]:
         yield _in_brief(_title_of_breakdown(request), evidence.breakdown._card)
 
 
-def percentiles(request: Request) -> Iterator[Section]:
+def percentiles(request: ReportRequest) -> Iterator[Section]:
     """Yield the table of `lab.percentiles`, whose figures a page has in the overview."""
     if request.evidence.has_streams:
         result = request.evidence.percentiles
         yield _section(result, [result._card.table])
 
 
-def with_news(request: Request) -> Iterator[Section]:
+def with_news(request: ReportRequest) -> Iterator[Section]:
     """Yield the anomalies and trends that the sections above do not have."""
     evidence = request.evidence
     if not evidence.has_streams:
@@ -121,33 +123,33 @@ def with_news(request: Request) -> Iterator[Section]:
             yield _section(result, replace(card, table=table).blocks())
 
 
-def without_news(request: Request) -> Iterator[Section]:
+def without_news(request: ReportRequest) -> Iterator[Section]:
     """Yield the others, and the correlations."""
     evidence = request.evidence
     if not evidence.has_streams:
         return
     for result, new, restated in changes.additions(evidence):
         # The incidents of an import may also come from its logs and metrics.
-        is_contradicted = result is evidence.anomalies and result.outcome != Outcome.FOUND
+        is_contradicted = result is evidence.anomalies and result.outcome != Conclusion.FOUND
         if not new and not (is_contradicted and evidence.incidents):
             yield _section(result, _unless_restated(result._card, restated).blocks())
     if evidence.correlations is not None:
         yield _section(evidence.correlations, evidence.correlations._card.blocks())
 
 
-def inner_spans(request: Request) -> Iterator[Section]:
+def inner_spans(request: ReportRequest) -> Iterator[Section]:
     """Yield the stages of nested spans, since the timeline cannot show which is part of which."""
     if has_inner_spans(request.run):
         yield from _breakdown(request)
 
 
-def breakdown(request: Request) -> Iterator[Section]:
+def breakdown(request: ReportRequest) -> Iterator[Section]:
     """Yield the stages of SimPy entities, or of journeys that outlast their response."""
     if not has_inner_spans(request.run):
         yield from _breakdown(request)
 
 
-def _breakdown(request: Request) -> Iterator[Section]:
+def _breakdown(request: ReportRequest) -> Iterator[Section]:
     if (result := request.evidence.breakdown) is None:
         return
     card, chart = result._card, Figure(lambda: replace(result._chart(), notes=()))
@@ -156,7 +158,7 @@ def _breakdown(request: Request) -> Iterator[Section]:
     yield Section(_title_of_breakdown(request), blocks, anchor="breakdown")
 
 
-def _title_of_breakdown(request: Request) -> str:
+def _title_of_breakdown(request: ReportRequest) -> str:
     is_of_processes = request.evidence.has_entities and not leading_spans(request.run)
     return "Lifetime breakdown" if is_of_processes else "Latency breakdown"
 
@@ -175,7 +177,7 @@ def _in_brief(title: str, card: Card) -> Section:
     return Section(title, [Paragraph([card.headline, *card.details]), *cautions])
 
 
-def _explains(request: Request) -> bool:
+def _explains(request: ReportRequest) -> bool:
     """Return whether there is a correlation, other than the sources of errors in the findings."""
     result = request.evidence.correlations
     if result is None or result.frame.is_empty():
@@ -184,4 +186,4 @@ def _explains(request: Request) -> bool:
     headings = [heading for heading, _ in request.reasons]
     lists_failures = any(heading.startswith(("Errors", "Failed ")) for heading in headings)
     is_repeated = lists_failures and first.get("failures") is not None
-    return first["outcome"] == Outcome.FOUND and not is_repeated
+    return first["outcome"] == Conclusion.FOUND and not is_repeated

@@ -15,7 +15,7 @@ from foundation_lab.recording.failures.cautions import cautions_on_failures
 from foundation_lab.recording.reprs import name_of
 from foundation_lab.reporting.findings.evidence import Evidence
 from foundation_lab.reporting.run_report import source
-from foundation_lab.reporting.run_report.request import Medium, Request
+from foundation_lab.reporting.run_report.request import Medium, ReportRequest
 from foundation_lab.reporting.run_report.sections import blocks_of
 from foundation_lab.telemetry.events.request import Finished
 
@@ -52,7 +52,7 @@ def recording_cell(run: Recording) -> str:
     evidence = Evidence(
         run, may_call_function=False, most_repeated_events=MOST_REPEATED_EVENTS, purpose=purpose
     )
-    request = Request(evidence, Medium.CELL)
+    request = ReportRequest(evidence, Medium.CELL)
     try:
         if len(run) <= _most_events(evidence):
             return html.for_notebook(blocks_of(request))

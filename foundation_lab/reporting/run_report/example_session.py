@@ -8,7 +8,7 @@ from typing import Final
 from foundation_lab.analytics.agents.session_causes import Explanation
 from foundation_lab.analytics.agents.session_example import example_session, role_of
 from foundation_lab.analytics.waterfalls.sequence_rows import rows_of, with_ending
-from foundation_lab.charts.shapes.sequence import Row, Sequence, places_of
+from foundation_lab.charts.shapes.sequence import DiagramRow, Sequence, places_of
 from foundation_lab.documents.blocks import Block, Figure, Paragraph, Role, Section
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.sessions.labels import noun_for
@@ -42,7 +42,7 @@ def section_of(recording: Recording) -> Iterator[Section]:
     yield Section(f"Messages of {which} {noun}", blocks, anchor="one-session")
 
 
-def _rows(recording: Recording, found: Explanation) -> list[Row]:
+def _rows(recording: Recording, found: Explanation) -> list[DiagramRow]:
     """Return the rows that fit, with one for the end; of many agents, those that had trouble."""
     session = found.session
     rows, _ = rows_of(

@@ -14,18 +14,18 @@ if TYPE_CHECKING:
     from foundation_lab.charts.drawing.chart import Chart
     from foundation_lab.charts.page.graphic import Graphic
     from foundation_lab.documents.blocks import Block
-    from foundation_lab.reporting.run_report.request import Request
+    from foundation_lab.reporting.run_report.request import ReportRequest
 
 _RESOURCES_IN_CELL: Final = 5
 
 
-def first_chart(request: Request) -> Iterator[Section]:
+def first_chart(request: ReportRequest) -> Iterator[Section]:
     """Yield a figure in place of the overview, if the run has no work."""
     if request.overview is None and (first := next(_of_components(request), None)):
         yield first
 
 
-def components(request: Request) -> Iterator[Section]:
+def components(request: ReportRequest) -> Iterator[Section]:
     """Yield the charts of resources, components and imported metrics, apart from `first_chart`."""
     sections = _of_components(request)
     if request.overview is None:
@@ -33,7 +33,7 @@ def components(request: Request) -> Iterator[Section]:
     return sections
 
 
-def busiest_resources(request: Request) -> Iterator[Block]:
+def busiest_resources(request: ReportRequest) -> Iterator[Block]:
     """Yield a picture of the first few resources of a SimPy model, unless the timeline has them."""
     if any(not (each.has_slots and request.has_timeline) for each in model_resources(request.run)):
         from foundation_lab.reporting.views.resources import resources_of
@@ -41,7 +41,7 @@ def busiest_resources(request: Request) -> Iterator[Block]:
         yield Figure(lambda: resources_of(request.run, _RESOURCES_IN_CELL))
 
 
-def incident_timeline(request: Request) -> Iterator[Section]:
+def incident_timeline(request: ReportRequest) -> Iterator[Section]:
     """Yield the incidents of an import."""
     from foundation_lab.reporting.views.incidents import timeline
 
@@ -50,7 +50,7 @@ def incident_timeline(request: Request) -> Iterator[Section]:
         yield Section("Incident timeline", [view], anchor="timeline")
 
 
-def services(request: Request) -> Iterator[Section]:
+def services(request: ReportRequest) -> Iterator[Section]:
     """Yield the playback of the calls between services, which starts at the worst incident."""
     from foundation_lab.reporting.views.services import playback_of
 
@@ -64,7 +64,7 @@ def services(request: Request) -> Iterator[Section]:
     yield _of_view("playback", "Services over time", view)
 
 
-def request_explorer(request: Request) -> Iterator[Section]:
+def request_explorer(request: ReportRequest) -> Iterator[Section]:
     """Yield the slow and the failed requests with their calls."""
     from foundation_lab.reporting.views.latencies import explorer_in_report
 
@@ -73,7 +73,7 @@ def request_explorer(request: Request) -> Iterator[Section]:
         yield _of_view("explore", "Request explorer", view)
 
 
-def waterfalls(request: Request) -> Iterator[Block]:
+def waterfalls(request: ReportRequest) -> Iterator[Block]:
     """Yield what clicks on the overview open, unless the `request_explorer` holds it."""
     from foundation_lab.reporting.views.offered import waterfalls_in
 
@@ -81,14 +81,14 @@ def waterfalls(request: Request) -> Iterator[Block]:
         yield from waterfalls_in(request.overview, [request.run])
 
 
-def example_session(request: Request) -> Iterator[Section]:
+def example_session(request: ReportRequest) -> Iterator[Section]:
     """Yield the messages of the session that explains most."""
     from foundation_lab.reporting.run_report.example_session import section_of
 
     return section_of(request.run)
 
 
-def _of_components(request: Request) -> Iterator[Section]:
+def _of_components(request: ReportRequest) -> Iterator[Section]:
     from foundation_lab.reporting.over_time.in_report import charts_in_report
     from foundation_lab.reporting.views.resources import resources_of
 
@@ -107,7 +107,7 @@ def _of_view(anchor: str, title: str, view: Chart | Graphic) -> Section:
     return Section(title, [Figure(lambda: view)], anchor=anchor)
 
 
-def _of_chart(name: str, chart: Chart, request: Request) -> Section:
+def _of_chart(name: str, chart: Chart, request: ReportRequest) -> Section:
     """Return a chart with the incidents that the page lists."""
     from foundation_lab.charts.drawing.incidents import with_periods
 

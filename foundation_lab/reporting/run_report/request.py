@@ -46,7 +46,7 @@ class Medium(Flag):
 
 
 @dataclass(frozen=True)
-class Request:
+class ReportRequest:
     """A run, and the options of its report; see `write_report` for these."""
 
     evidence: Evidence

@@ -14,13 +14,13 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
     from foundation_lab.documents.blocks import Block
-    from foundation_lab.reporting.run_report.request import Request
+    from foundation_lab.reporting.run_report.request import ReportRequest
 
 
 class Entry(NamedTuple):
     """A function that returns some blocks, and where they are shown. Elsewhere it is not called."""
 
-    content: Callable[[Request], Iterable[Block]]
+    content: Callable[[ReportRequest], Iterable[Block]]
     media: Medium = Medium.FILES
     is_in_appendix: bool = False
 
@@ -64,7 +64,7 @@ _SECTIONS: Final = (
 )
 
 
-def blocks_of(request: Request) -> list[Block]:
+def blocks_of(request: ReportRequest) -> list[Block]:
     """Return the report on a run. No caution or headline appears in it twice."""
     body: list[Block] = []
     appendix: list[Block] = []
@@ -86,7 +86,7 @@ def blocks_of(request: Request) -> list[Block]:
     return [*body, folded, source.signature(request)]
 
 
-def _build_calls_first(request: Request) -> None:
+def _build_calls_first(request: ReportRequest) -> None:
     """Build the table of all calls now if the appendix will need it.
 
     Otherwise, several earlier sections would each rebuild the calls of a few requests.

@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     from foundation_lab.documents.blocks import Block
     from foundation_lab.recording.manifest.schema import Facts
     from foundation_lab.recording.recording import Recording
-    from foundation_lab.reporting.run_report.request import Request
+    from foundation_lab.reporting.run_report.request import ReportRequest
 
 _LONGEST_CALL: Final = 300
 """The characters of a model's call among the findings. The appendix has all."""
@@ -41,13 +41,13 @@ _QUOTATION: Final = re.compile(r"""(?<!\w)b?(['"])(?:\\.|(?!\1).)*+(?:\1|$)""")
 """Matches the `repr` of a text, also if its end was cut off."""
 
 
-def context(request: Request) -> Iterator[Block]:
+def context(request: ReportRequest) -> Iterator[Block]:
     """Yield the line that tells a run from others."""
     with_resources = request.evidence.purpose is not Purpose.SUMMARY
     yield context_of(request.run, with_resources=with_resources)
 
 
-def model(request: Request) -> Iterator[Block]:
+def model(request: ReportRequest) -> Iterator[Block]:
     """Yield the question that a scenario describes, or the call of a model function."""
     facts = request.run.facts
     question = str((facts.scenario or {}).get("description", ""))
@@ -56,14 +56,14 @@ def model(request: Request) -> Iterator[Block]:
         yield _as_it_is(truncated(str(facts.function), _LONGEST_CALL), Role.TEXT)
 
 
-def actions(request: Request) -> Iterator[Block]:
+def actions(request: ReportRequest) -> Iterator[Block]:
     """Yield the line that lists the run's actions, if it has any."""
     run = request.run
     if lanes := action_lanes([("", backdrop_of(run))], run.horizon, formatter_of(run)):
         yield Paragraph([actions_text(lanes)])
 
 
-def origin(request: Request) -> Iterator[Section]:
+def origin(request: ReportRequest) -> Iterator[Section]:
     """Yield the files that were imported, or else how to repeat the run."""
     run, facts = request.run, request.run.facts
     blocks: list[Block]
@@ -78,7 +78,7 @@ def origin(request: Request) -> Iterator[Section]:
     yield Section("Reproducing the run" if facts.is_simulated else "Source", blocks, anchor="again")
 
 
-def signature(request: Request) -> Block:
+def signature(request: ReportRequest) -> Block:
     """Return the last line of a file."""
     clauses = ["made by foundation-lab", f"recording digest: {code(request.run.digest)}"]
     if not request.has_appendix:
@@ -86,7 +86,7 @@ def signature(request: Request) -> Block:
     return Paragraph(clauses, Role.FOOTER)
 
 
-def what_was_read(request: Request) -> Iterator[Block]:
+def what_was_read(request: ReportRequest) -> Iterator[Block]:
     """Yield the warnings of an import and a folded list of what was read, or a run's events."""
     run, facts = request.run, request.run.facts
     if not facts.files:
@@ -136,7 +136,7 @@ def _files(facts: Facts) -> Iterator[Block]:
     yield Section("What could not be read", [unread], is_folded=True)
 
 
-def _reproduction(request: Request) -> Iterator[Block]:
+def _reproduction(request: ReportRequest) -> Iterator[Block]:
     run, facts = request.run, request.run.facts
     command = "foundation-lab reproduce RECORDING"
     if request.command is not None:

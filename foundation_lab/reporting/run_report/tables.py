@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from foundation_lab.analytics.overview.result import Overview
     from foundation_lab.documents.blocks import Block
     from foundation_lab.documents.table import Table
-    from foundation_lab.reporting.run_report.request import Request
+    from foundation_lab.reporting.run_report.request import ReportRequest
 
 MOST_ROWS: Final = 200
 """The rows of a table that a file displays. A workbook has all."""
@@ -73,10 +73,10 @@ _IN_TERMINAL: Final[dict[str, Collection[str]]] = {
 """The tables that a terminal shows, each with the columns that it leaves to the report."""
 
 
-def named(names: Sequence[str]) -> Callable[[Request], Iterator[Section]]:
+def named(names: Sequence[str]) -> Callable[[ReportRequest], Iterator[Section]]:
     """Return the content that shows some tables. Those without rows are left out."""
 
-    def content(request: Request) -> Iterator[Section]:
+    def content(request: ReportRequest) -> Iterator[Section]:
         for name in names:
             table = catalogue.table_named(request.run, name).head(MOST_ROWS)
             if name in _IN_OVERVIEW and _is_in_overview(table, request.overview):
@@ -88,14 +88,14 @@ def named(names: Sequence[str]) -> Callable[[Request], Iterator[Section]]:
     return content
 
 
-def of_faults(request: Request) -> Iterator[Table]:
+def of_faults(request: ReportRequest) -> Iterator[Table]:
     """Yield the numbers behind the fault table, and each fault's share of the error budgets."""
     faults = request.evidence.faults
     yield fault_sheet(request.run, faults.rows if faults.impact is None else faults.impact._rows)
     yield budget_table(request.run, faults.splits)
 
 
-def in_cell(request: Request) -> Iterator[Block]:
+def in_cell(request: ReportRequest) -> Iterator[Block]:
     """Yield the routes, and the folded tables of components with the names of their frames."""
     run, evidence = request.run, request.evidence
     if len(run) > MOST_DETAILED_EVENTS and not (evidence.is_searched or evidence.is_simpy_model):
@@ -113,7 +113,7 @@ def in_cell(request: Request) -> Iterator[Block]:
         yield Section(title, [catalogue.table_named(run, name).head(_FOLDED_ROWS)], is_folded=True)
 
 
-def in_terminal(request: Request) -> Iterator[Section]:
+def in_terminal(request: ReportRequest) -> Iterator[Section]:
     """Yield the main tables. Their counts of things that never happened are left out."""
     for name, hidden in _IN_TERMINAL.items():
         table = catalogue.table_named(request.run, name)

@@ -20,10 +20,10 @@ if TYPE_CHECKING:
     from foundation_lab.documents.card import Card
     from foundation_lab.reporting.findings.evidence import Evidence
     from foundation_lab.reporting.findings.wording import Line
-    from foundation_lab.reporting.run_report.request import Request
+    from foundation_lab.reporting.run_report.request import ReportRequest
 
 
-def opening(request: Request) -> Iterator[Section]:
+def opening(request: ReportRequest) -> Iterator[Section]:
     """Yield the verdict with its cautions and its key figures."""
     card, verdicts = _with_objectives(request), request.verdicts
     is_trouble = request.answer.is_trouble or (verdicts is not None and not verdicts.all_met)
@@ -43,7 +43,7 @@ def opening(request: Request) -> Iterator[Section]:
     yield Section(title, blocks, anchor="answer", tone=tone)
 
 
-def findings(request: Request) -> Iterator[Section]:
+def findings(request: ReportRequest) -> Iterator[Section]:
     """Yield the evidence for the verdict and the model. A screen has only what takes no time."""
     card, bottleneck = request.answer.card, request.answer.bottleneck
     advice = [Paragraph([each], Role.ADVISORY) for each in card.advisories]
@@ -62,13 +62,13 @@ def findings(request: Request) -> Iterator[Section]:
     yield Section("Findings", blocks, anchor="evidence")
 
 
-def effects(request: Request) -> Iterator[Section]:
+def effects(request: ReportRequest) -> Iterator[Section]:
     """Yield the table of the faults."""
     card = request.answer.card
     yield Section("", [card.table, Paragraph(card.footer, Role.METHOD)], anchor="effects")
 
 
-def objectives(request: Request) -> Iterator[Section]:
+def objectives(request: ReportRequest) -> Iterator[Section]:
     """Yield the verdicts and the error budgets, if the run has objectives."""
     if verdicts := request.verdicts:
         table = replace(verdicts.card.table, title="Service level objectives")
@@ -76,20 +76,20 @@ def objectives(request: Request) -> Iterator[Section]:
         yield Section("", blocks, anchor="objectives", tone="good" if verdicts.all_met else "bad")
 
 
-def sheets(request: Request) -> list[Block]:
+def sheets(request: ReportRequest) -> list[Block]:
     """Return the tables of faults and objectives for a workbook, led by that of the verdict."""
     if request.verdicts and not request.verdicts.all_met:
         return [*objectives(request), *tables.of_faults(request)]
     return [*tables.of_faults(request), *objectives(request)]
 
 
-def notes(request: Request) -> Iterator[Section]:
+def notes(request: ReportRequest) -> Iterator[Section]:
     """Yield the remarks on the method, and the findings that need no action."""
     lines = (line for line in request.reasons if is_minor(line[0], request.run))
     yield Section("Notes", _listed(lines), anchor="method")
 
 
-def _with_objectives(request: Request) -> Card:
+def _with_objectives(request: ReportRequest) -> Card:
     """Return the answer, led by any objectives that were not met.
 
     Only a defect or a violated rule precedes them, since it puts all figures in doubt.

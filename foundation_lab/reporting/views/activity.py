@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 import numpy as np
 import polars as pl
 
-from foundation_lab.analytics.calls.groups import AGENTS, BALANCER, Group, balancers
+from foundation_lab.analytics.calls.groups import AGENTS, BALANCER, ServiceGroup, balancers
 from foundation_lab.analytics.overview.levels import capacities
 from foundation_lab.analytics.streams.ledger import items_of
 from foundation_lab.analytics.utilisation.reading import Usage, is_too_large
@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 
     from foundation_lab.charts.drawing.scales import Numbers
     from foundation_lab.recording.recording import Recording
-    from foundation_lab.reporting.views.windows import Windows
+    from foundation_lab.reporting.views.windows import ViewWindows
 
 
 _MOST_COUNTED: Final = 500
@@ -40,7 +40,7 @@ _ANSWERS: Final = [f"foundation.queue.{name}" for name in ("acknowledged", "reje
 """The events with which a consumer ends its work on a message."""
 
 
-class Traffic(NamedTuple):
+class WindowCalls(NamedTuple):
     """Some calls in each window.
 
     Attributes:
@@ -62,7 +62,7 @@ class Traffic(NamedTuple):
 
 
 @dataclass
-class Service:
+class ServiceActivity:
     """A service over time.
 
     Attributes:
@@ -76,12 +76,12 @@ class Service:
 
     name: str
     kind: str
-    calls: Traffic
+    calls: WindowCalls
     busy: Numbers
     waiting: Numbers
     capacity: Numbers
     states: list[tuple[int, int, str, str]] = field(default_factory=list)
-    group: Group | None = None
+    group: ServiceGroup | None = None
     balancer: int | None = None
 
     @property
@@ -93,8 +93,8 @@ class Service:
 class Activity(NamedTuple):
     """The services, the calls between them by their two indices, and the number of all services."""
 
-    services: list[Service]
-    arrows: dict[tuple[int, int], Traffic]
+    services: list[ServiceActivity]
+    arrows: dict[tuple[int, int], WindowCalls]
     total: int
 
     def trouble(self) -> Numbers:
@@ -108,7 +108,7 @@ class Activity(NamedTuple):
 
 
 def activity(
-    recording: Recording, calls: pl.DataFrame, windows: Windows, weight: int = 1
+    recording: Recording, calls: pl.DataFrame, windows: ViewWindows, weight: int = 1
 ) -> Activity:
     """Return the activity of a recording; each of the `calls` stands for `weight` calls."""
     imported, requests = bool(recording.facts.files), work_named(recording, REQUESTS.name)
@@ -127,14 +127,14 @@ def activity(
     rates = _rates(_by_pair(calls, start, pair), windows)
     sums = weight * np.stack([*rates, held])
 
-    def traffic(chosen: Any) -> Traffic:
-        return Traffic(*sums[:, chosen].sum(axis=1).clip(0))
+    def traffic(chosen: Any) -> WindowCalls:
+        return WindowCalls(*sums[:, chosen].sum(axis=1).clip(0))
 
     services, none = [], np.zeros(windows.count)
     for number, (name, kind) in enumerate(names):
         # Spans within an imported service are not calls of it.
         received = traffic((callees == number) & ((callers != number) | (not imported)))
-        services.append(Service(name, kind, received, received.held, none, none))
+        services.append(ServiceActivity(name, kind, received, received.held, none, none))
     arrows = {
         (caller, callee): traffic([row])
         for row, (caller, callee) in enumerate(zip(callers.tolist(), callees.tolist(), strict=True))
@@ -149,7 +149,11 @@ def activity(
 
 
 def with_groups(
-    recording: Recording, found: Activity, calls: pl.DataFrame, teams: list[Group], kept: set[str]
+    recording: Recording,
+    found: Activity,
+    calls: pl.DataFrame,
+    teams: list[ServiceGroup],
+    kept: set[str],
 ) -> Activity:
     """Return an activity in which each balancer has the sums of its replicas, and their arrows.
 
@@ -191,7 +195,7 @@ def with_groups(
     return Activity(services, arrows, found.total - len(found.services) + len(services))
 
 
-def add_states(recording: Recording, services: list[Service], windows: Windows) -> None:
+def add_states(recording: Recording, services: list[ServiceActivity], windows: ViewWindows) -> None:
     """Note the windows in which a fault was on, or a breaker was not closed, however briefly."""
     first, last = windows.edges[[0, -1]]
     faults = fault_spans(recording).filter(pl.col("start") <= last, pl.col("end") >= first)
@@ -216,17 +220,17 @@ def add_states(recording: Recording, services: list[Service], windows: Windows) 
             service.states += [(first, end - 1, *state) for first, end in runs.tolist()]
 
 
-def _sum_of(group: Group, replicas: list[Service]) -> Service:
+def _sum_of(group: ServiceGroup, replicas: list[ServiceActivity]) -> ServiceActivity:
     busy = np.sum([replica.busy for replica in replicas], axis=0)
     waiting = np.sum([replica.waiting for replica in replicas], axis=0)
     sizes = np.array([replica.capacity for replica in replicas if replica.kind != BALANCER])
     capacity = sizes.sum(axis=0) * sizes.any(axis=-1).all()  # one unlimited replica lifts the limit
     calls = _together([replica.calls for replica in replicas])
-    return Service(group.name, BALANCER, calls, busy, waiting, capacity, group=group)
+    return ServiceActivity(group.name, BALANCER, calls, busy, waiting, capacity, group=group)
 
 
-def _together(parts: list[Traffic]) -> Traffic:
-    return Traffic(*np.sum(parts, axis=0))
+def _together(parts: list[WindowCalls]) -> WindowCalls:
+    return WindowCalls(*np.sum(parts, axis=0))
 
 
 def _by_pair(calls: pl.DataFrame, start: Numbers, pair: Numbers) -> dict[int, Items]:
@@ -240,20 +244,20 @@ def _by_pair(calls: pl.DataFrame, start: Numbers, pair: Numbers) -> dict[int, It
     }
 
 
-def _rates(streams: Mapping[Any, Items], windows: Windows) -> list[Numbers]:
-    """Return the rates of `Traffic`, each with a row for each stream."""
+def _rates(streams: Mapping[Any, Items], windows: ViewWindows) -> list[Numbers]:
+    """Return the rates of `WindowCalls`, each with a row for each stream."""
     counts = windows.measure(streams, "finished", "count", "failed")
     return [np.nan_to_num(own) / np.diff(windows.edges) for own in counts.values()]
 
 
-def _add_unfinished(requests: Items, services: list[Service], windows: Windows) -> None:
+def _add_unfinished(requests: Items, services: list[ServiceActivity], windows: ViewWindows) -> None:
     """Give the clients all their requests, including those that were unfinished at the end."""
     clients = {service.name: service for service in services if service.kind == "client"}
     uncounted = requests[requests.is_open & ~requests.is_in(State.IN_FLIGHT)]
     names = {requests.groups[number] for number in np.unique(uncounted.group)}
     streams = {name: requests.of_group(name) for name in names & clients.keys()}
     for name, *rates in zip(streams, *_rates(streams, windows), strict=True):
-        clients[name].calls = Traffic._make([*rates, clients[name].calls.held])
+        clients[name].calls = WindowCalls._make([*rates, clients[name].calls.held])
     held = _in_progress(requests.start, requests.end, requests.group, len(requests.groups), windows)
     for name, level in zip(requests.groups, held, strict=True):
         if name in clients:
@@ -285,7 +289,7 @@ def _compact(codes: Numbers) -> tuple[Numbers, Numbers]:
 
 
 def _in_progress(
-    starts: Numbers, ends: Numbers, group: Numbers, groups: int, windows: Windows
+    starts: Numbers, ends: Numbers, group: Numbers, groups: int, windows: ViewWindows
 ) -> Numbers:
     """Return the mean number of calls in progress, by group and window."""
     shape = groups, windows.count
@@ -302,7 +306,7 @@ def _in_progress(
     return np.asarray((passed(starts) - passed(ends)).clip(0))
 
 
-def _add_slots(recording: Recording, services: list[Service], windows: Windows) -> None:
+def _add_slots(recording: Recording, services: list[ServiceActivity], windows: ViewWindows) -> None:
     """Divide the calls of each resource into busy and waiting ones, as `resource_usage` does."""
     slots = {kind.name: name for name, kind in resource_kinds("wrapper", "gate", "queue").items()}
     by_key = {(each.name, slots.get(each.kind, each.kind)): each for each in services}
@@ -320,7 +324,9 @@ def _add_slots(recording: Recording, services: list[Service], windows: Windows) 
             service.capacity = np.nan_to_num(capacity.means(windows.edges))
 
 
-def _add_consumers(recording: Recording, services: list[Service], windows: Windows) -> None:
+def _add_consumers(
+    recording: Recording, services: list[ServiceActivity], windows: ViewWindows
+) -> None:
     """Count only the time in handlers. A consumer's calls also include the wait in its queue."""
     consumers = {service.name: service for service in services if service.kind == "consumer"}
     for consumer in consumers.values():

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Final
 from foundation_lab.charts.drawing.texts import some_names
 from foundation_lab.charts.svg.elements import safe
 from foundation_lab.documents.view import View
-from foundation_lab.reporting.views.windows import Windows
+from foundation_lab.reporting.views.windows import ViewWindows
 from foundation_lab.units.formatting import window_text
 
 if TYPE_CHECKING:
@@ -40,7 +40,7 @@ def timeline(evidence: Evidence) -> View | None:
     incidents, others = evidence.search.incidents, evidence.search.found.other_changes
     if incidents.is_empty() and others.is_empty():
         return None
-    windows = Windows(evidence.recording._extent, evidence.recording.clock)
+    windows = ViewWindows(evidence.recording._extent, evidence.recording.clock)
     serious, harmless = (each.head(_MOST_ROWS).to_dicts() for each in (incidents, others))
     parts = []
     if serious:
@@ -73,7 +73,7 @@ def _describe_incident(incident: Row) -> list[str]:
     return [symptom, requests, safe(some_names(incident["routes"])), safe(describe_cause(incident))]
 
 
-def _row(change: Row, windows: Windows, cells: list[str]) -> str:
+def _row(change: Row, windows: ViewWindows, cells: list[str]) -> str:
     start = f"<button>{safe(windows.text(change['start']))}</button>"
     seconds = change["end"] - change["start"]
     is_in_seconds = windows.clock.start is None  # like all times of the page
@@ -88,7 +88,7 @@ def _round_length(seconds: float) -> float:
     return seconds if unit is None else unit * round(seconds / unit)
 
 
-def _period(change: Row, windows: Windows) -> str:
+def _period(change: Row, windows: ViewWindows) -> str:
     """Return the attribute from which the script reads a period."""
     start, end = (min(max(windows.scale.share(change[key]), 0), 1) for key in ("start", "end"))
     return f'data-period="{start:.7f} {end:.7f}"'

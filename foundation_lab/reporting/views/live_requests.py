@@ -18,7 +18,7 @@ from foundation_lab.measures.tally import Tally
 
 if TYPE_CHECKING:
     from foundation_lab.measures.items import Numbers
-    from foundation_lab.reporting.views.windows import Windows
+    from foundation_lab.reporting.views.windows import ViewWindows
 
 
 class LiveRequests:
@@ -29,7 +29,7 @@ class LiveRequests:
         completed: The successes that ended in it.
     """
 
-    def __init__(self, windows: Windows) -> None:
+    def __init__(self, windows: ViewWindows) -> None:
         self._windows = windows
         self.in_flight = np.zeros(windows.count, int)
         self.completed = np.zeros(windows.count, int)

@@ -19,20 +19,20 @@ from foundation_lab.documents.blocks import Figure
 from foundation_lab.recording.calls.table import requests_among
 from foundation_lab.recording.recording import Recording
 from foundation_lab.reporting.findings.evidence import MOST_EVENTS
-from foundation_lab.reporting.views.listing import Entry, with_waterfalls
+from foundation_lab.reporting.views.listing import ListEntry, with_waterfalls
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from foundation_lab.analytics.overview.result import Overview
-    from foundation_lab.charts.drawing.marks import Request
+    from foundation_lab.charts.drawing.marks import PointRequest
 
 _ROOM: Final = 150_000
 _MOST: Final = 600
 """The bytes and the number of the waterfalls of all runs together."""
 
 
-def named_in(overview: Overview | None) -> dict[int, list[Request]]:
+def named_in(overview: Overview | None) -> dict[int, list[PointRequest]]:
     """Return the slowest work of each window and stream, by the place of its run."""
     runs = [] if overview is None else overview._runs.every
     return {
@@ -55,13 +55,13 @@ def waterfalls_in(overview: Overview | None, runs: Sequence[object]) -> list[Fig
     ]
 
 
-def _held(run: Recording, named: Sequence[Request], room: float) -> Graphic:
+def _held(run: Recording, named: Sequence[PointRequest], room: float) -> Graphic:
     requests = {each.id: each for each in named if not each.is_journey}
     journeys = {each.id: each for each in named if each.is_journey}
     rows = requests_among(run.calls).filter(pl.col("correlation_id").is_in([*requests]))
     examples = list(filter(None, examples_of(run, rows))) if len(rows) else []
     traces, of_journeys = traces_of(run, examples, journeys)
-    entries = [Entry(requests[str(trace.id)], trace) for trace in traces]
-    entries += [Entry(journeys[name], trace) for name, trace in of_journeys.items()]
+    entries = [ListEntry(requests[str(trace.id)], trace) for trace in traces]
+    entries += [ListEntry(journeys[name], trace) for name, trace in of_journeys.items()]
     data = with_waterfalls(entries, Narrator(run), room, len(entries))
     return Graphic("", "", 0, data, ("waterfall.js",))

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
 
     from foundation_lab.measures.items import Items
-    from foundation_lab.units.clock import Clock
+    from foundation_lab.units.clock import WallClock
 
 Row: TypeAlias = dict[str, Any]
 
@@ -24,7 +24,7 @@ _DIGITS: Final = 6
 """Values are rounded to this many decimals before a comparison, which float errors must not tip."""
 
 
-class Windows:
+class ViewWindows:
     """A time axis, divided into at most `most` windows of a round width.
 
     Attributes:
@@ -36,7 +36,7 @@ class Windows:
         bounds: The `edges` without rounding errors. They decide to which window a time belongs.
     """
 
-    def __init__(self, horizon: tuple[float, float], clock: Clock, most: int = 120) -> None:
+    def __init__(self, horizon: tuple[float, float], clock: WallClock, most: int = 120) -> None:
         begin, end = horizon
         self.begin = begin
         self.span = end - begin if end > begin else 1.0

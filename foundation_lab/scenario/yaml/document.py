@@ -41,7 +41,7 @@ from foundation_lab.scenario.yaml.diagnostics import (
 )
 from foundation_lab.scenario.yaml.names import RENAMED_KEYS
 from foundation_lab.scenario.yaml.validation_errors import explain
-from foundation_lab.scenario.yaml.yaml_text import Node, end_of, parsed, parsed_documents
+from foundation_lab.scenario.yaml.yaml_text import YamlNode, end_of, parsed, parsed_documents
 
 M = TypeVar("M", bound=BaseModel)
 
@@ -121,7 +121,7 @@ def _named_text(source: str | os.PathLike[str], name: str | None) -> tuple[str, 
     return source if isinstance(source, str) else _text_of(source, name), name
 
 
-def _document(root: Node | None, name: str) -> Document:
+def _document(root: YamlNode | None, name: str) -> Document:
     if root is None:
         raise InvalidFile(Problem.at(Place(name), "The file is empty", _BEGINNING))
     if not isinstance(root.content, dict):
@@ -205,18 +205,18 @@ class Document:
     """
 
     name: str
-    _root: Node = field(repr=False)
+    _root: YamlNode = field(repr=False)
 
     @classmethod
     def of(cls, data: dict[str, Data], name: str) -> Document:
         """Return plain data as a document, whose values have no positions."""
         place = Place(name)
 
-        def node(value: Data) -> Node:
+        def node(value: Data) -> YamlNode:
             if isinstance(value, dict):
                 content = {key: node(inner) for key, inner in value.items()}
-                return Node(place, content, dict.fromkeys(value, place))
-            return Node(place, list(map(node, value)) if isinstance(value, list) else value)
+                return YamlNode(place, content, dict.fromkeys(value, place))
+            return YamlNode(place, list(map(node, value)) if isinstance(value, list) else value)
 
         return cls(name, node(data))
 
@@ -229,7 +229,7 @@ class Document:
         """Return the value at a path as a document; a missing value is null."""
         node = self._root
         for step in path:
-            node = node.child(step) or Node(node.place, None)
+            node = node.child(step) or YamlNode(node.place, None)
         return Document(self.name, node)
 
     def place(self, path: DataPath, at_key: bool = False) -> Place:  # noqa: FBT001, FBT002
@@ -277,7 +277,7 @@ class Document:
             root = _with_mappings(root, steps[:-1], place)
         value = parsed(match["value"], place.file, tuple(steps), at=place)
         if value is None:
-            value = Node(place, None)
+            value = YamlNode(place, None)
         return Document(self.name, _replaced(root, (), steps, value, place))
 
     def wrapped(self, path: Sequence[str], kind: str, key: str, outer: Sequence[str]) -> Document:
@@ -287,10 +287,10 @@ class Document:
         their positions.
         """
         node = self.part(*path)._root
-        entries = cast("dict[str, Node]", node.content)
+        entries = cast("dict[str, YamlNode]", node.content)
         moved = {name: each for name, each in entries.items() if name in outer}
         inner = {name: each for name, each in entries.items() if name not in outer}
-        content = {"kind": Node(node.place, kind), **moved, key: replace(node, content=inner)}
+        content = {"kind": YamlNode(node.place, kind), **moved, key: replace(node, content=inner)}
         around = replace(node, content=content, keys={**node.keys, key: node.place})
         return Document(self.name, _replaced(self._root, (), list(path), around, node.place))
 
@@ -309,14 +309,16 @@ class _Index(str):
     __slots__ = ()
 
 
-def _replaced(node: Node, path: DataPath, steps: list[str], value: Node, place: Place) -> Node:
+def _replaced(
+    node: YamlNode, path: DataPath, steps: list[str], value: YamlNode, place: Place
+) -> YamlNode:
     """Return a copy of `node`, located at `path`, with `value` at the end of `steps`."""
     if not steps:
         return value
     step, rest = steps[0], steps[1:]
     here = dotted(path) or "the top level"
     if node.content is None and isinstance(step, _Index):
-        node = Node(place, [])
+        node = YamlNode(place, [])
     if isinstance(node.content, list):
         entries, length = list(node.content), len(node.content)
         index = int(step) if re.fullmatch(r"\d{1,9}", step) else length + 1
@@ -346,7 +348,7 @@ def _replaced(node: Node, path: DataPath, steps: list[str], value: Node, place: 
         hint = suggestion(step, known) or longer or whole
         message = f"Unknown key {shortened(step)}"
         raise InvalidFile(Problem.at(place, message, hint, path=missing, known=known))
-    inner = node.content.get(step, Node(place, None))
+    inner = node.content.get(step, YamlNode(place, None))
     content = {**node.content, str(step): _replaced(inner, (*path, step), rest, value, place)}
     return replace(node, content=content, keys={step: place, **node.keys})
 
@@ -356,15 +358,15 @@ def _set_option(path: str, keys: list[str]) -> str:
     return f"--set {quoted(f'{path}={_nested(keys)}')}"
 
 
-def _with_mappings(root: Node, steps: list[str], place: Place) -> Node:
+def _with_mappings(root: YamlNode, steps: list[str], place: Place) -> YamlNode:
     """Return a copy of a document's root with an empty mapping at each missing step of a path."""
     for depth in range(1, len(steps) + 1):
         if Document("", root).part(*steps[:depth])._root.content is None:
-            root = _replaced(root, (), steps[:depth], Node(place, {}), place)
+            root = _replaced(root, (), steps[:depth], YamlNode(place, {}), place)
     return root
 
 
-def _name_in_use(key: str, service: dict[str, Node]) -> str:
+def _name_in_use(key: str, service: dict[str, YamlNode]) -> str:
     """Return the name that a service uses for a key with two names, so that it is replaced."""
     names = next((pair for pair in RENAMED_KEYS.values() if key in pair), ())
     return next((name for name in names if name in service), key)

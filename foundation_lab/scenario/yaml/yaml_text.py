@@ -79,7 +79,7 @@ MAX_DEPTH = 64
 
 
 @dataclass(frozen=True, slots=True)
-class Node:
+class YamlNode:
     """A value with its position.
 
     Attributes:
@@ -91,12 +91,12 @@ class Node:
     """
 
     place: Place
-    content: Scalar | list[Node] | dict[str, Node]
+    content: Scalar | list[YamlNode] | dict[str, YamlNode]
     keys: dict[str, Place] = field(default_factory=dict)
     size: int = 1
     height: int = 1
 
-    def child(self, step: str | int) -> Node | None:
+    def child(self, step: str | int) -> YamlNode | None:
         """Return the node at a key or index, or None if it does not exist."""
         if isinstance(self.content, dict) and isinstance(step, str):
             return self.content.get(step)
@@ -114,7 +114,7 @@ class Node:
 
 
 @lru_cache(maxsize=16)  # parsing takes longer than a short run, and each run loads its file again
-def parsed(text: str, name: str, above: DataPath = (), at: Place | None = None) -> Node | None:
+def parsed(text: str, name: str, above: DataPath = (), at: Place | None = None) -> YamlNode | None:
     """Return the value of a text with one YAML document, or None if the text has no document.
 
     Args:
@@ -131,7 +131,7 @@ def parsed(text: str, name: str, above: DataPath = (), at: Place | None = None) 
 
 
 @lru_cache(maxsize=16)
-def parsed_documents(text: str, name: str) -> Sequence[Node]:
+def parsed_documents(text: str, name: str) -> Sequence[YamlNode]:
     """Return all documents in a file of another tool; errors as in `parsed`.
 
     Merge keys (``<<``) are applied. A scalar remains text if its value would be written in another
@@ -164,14 +164,14 @@ class _NodeBuilder:
         self._place = at
         self._latest = self._at(1, 1)
         self._problems: list[Problem] = []
-        self._anchored: dict[str, Node | None] = {}  # None until the value is complete
+        self._anchored: dict[str, YamlNode | None] = {}  # None until the value is complete
         self._size = 0
         self._foreign = False
         self._events = self._parsed()
 
-    def roots(self, *, foreign: bool = False) -> list[Node]:
+    def roots(self, *, foreign: bool = False) -> list[YamlNode]:
         self._foreign = foreign
-        roots: list[Node] = []
+        roots: list[YamlNode] = []
         for event in self._events:
             if isinstance(event, DocumentStartEvent) and roots and not foreign:
                 place = self._at_mark(event.start_mark)
@@ -182,7 +182,7 @@ class _NodeBuilder:
             raise InvalidFile(*self._problems)
         return roots
 
-    def _node(self, event: _ValueEvent, path: DataPath) -> Node:
+    def _node(self, event: _ValueEvent, path: DataPath) -> YamlNode:
         place = self._at_mark(event.start_mark)
         if isinstance(event, AliasEvent):
             return self._alias(event.anchor, place, path)
@@ -192,8 +192,8 @@ class _NodeBuilder:
         if event.anchor is not None:
             self._anchored[event.anchor] = None
         keys: dict[str, Place] = {}
-        content: Scalar | list[Node] | dict[str, Node]
-        within: Collection[Node] = ()
+        content: Scalar | list[YamlNode] | dict[str, YamlNode]
+        within: Collection[YamlNode] = ()
         if isinstance(event, MappingStartEvent):
             content = dict(self._entries(path, keys))
             within = content.values()
@@ -204,7 +204,7 @@ class _NodeBuilder:
             content = self._scalar(event, place, path)
         size = 1 + sum(each.size for each in within)
         height = 1 + max((each.height for each in within), default=0)
-        node = Node(place, content, keys, size, height)
+        node = YamlNode(place, content, keys, size, height)
         if event.anchor is not None:
             self._anchored[event.anchor] = node
         return node
@@ -221,7 +221,7 @@ class _NodeBuilder:
         """Return whether a value must not be quoted: a password may look like a tag or an alias."""
         return self._foreign or any(_SECRET_KEY.search(str(step)) for step in path)
 
-    def _alias(self, anchor: str, place: Place, path: DataPath) -> Node:
+    def _alias(self, anchor: str, place: Place, path: DataPath) -> YamlNode:
         node = self._anchored.get(anchor)
         if node is None:
             inside = anchor in self._anchored
@@ -232,12 +232,12 @@ class _NodeBuilder:
                 alias = "A value that starts with * is a YAML alias, and this one"
                 hint = "put it in quotes if it is a string, or correct the name"
             self._add(place, f"{alias} {message}", hint, path)
-            return Node(place, None)
+            return YamlNode(place, None)
         self._add_size(place, path, node.size, node.height)
         return replace(node, place=place)
 
-    def _entries(self, path: DataPath, keys: dict[str, Place]) -> Iterator[tuple[str, Node]]:
-        merged: list[Node] = []
+    def _entries(self, path: DataPath, keys: dict[str, Place]) -> Iterator[tuple[str, YamlNode]]:
+        merged: list[YamlNode] = []
         for event in self._until(MappingEndEvent):
             place = self._at_mark(event.start_mark)
             if not isinstance(event, ScalarEvent) or event.tag is not None:
@@ -265,8 +265,8 @@ class _NodeBuilder:
         yield from self._merged(merged, path, keys)
 
     def _merged(
-        self, nodes: list[Node], path: DataPath, keys: dict[str, Place]
-    ) -> Iterator[tuple[str, Node]]:
+        self, nodes: list[YamlNode], path: DataPath, keys: dict[str, Place]
+    ) -> Iterator[tuple[str, YamlNode]]:
         """Yield the entries of merged mappings whose keys are not given yet."""
         for node in nodes:
             if not isinstance(node.content, dict):

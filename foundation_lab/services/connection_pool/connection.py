@@ -32,7 +32,7 @@ class Connection(Lease, eq=False, kw_only=True):
         lost: Whether the pool was closed or killed while the connection was checked out.
     """
 
-    link: Link
+    link: PhysicalLink
     lost: bool = False
 
     @property
@@ -68,7 +68,7 @@ Source: HikariCP, ``createPoolEntry``.
 """
 
 
-class Link(msgspec.Struct, eq=False):
+class PhysicalLink(msgspec.Struct, eq=False):
     """A physical connection, checked out or not. All times are virtual, in seconds.
 
     Attributes:
@@ -126,10 +126,12 @@ def retire_at(born: float, lifetime: float, variance: float, draw: float) -> flo
     return born + lifetime - spread
 
 
-def outdated(link: Link, now: float, recycle: float | None, invalid_before: float) -> str | None:
+def outdated(
+    link: PhysicalLink, now: float, recycle: float | None, invalid_before: float
+) -> str | None:
     """Return the reason to replace a connection before its next use, or ``None``.
 
-    - The value of `Link.ending`, such as ``max_lifetime``, if it is set.
+    - The value of `PhysicalLink.ending`, such as ``max_lifetime``, if it is set.
     - ``invalid``: opening the connection began before `invalid_before`, the time at which another
       connection was found dead.
     - ``recycled``: opening it began more than `recycle` seconds ago.
@@ -173,7 +175,7 @@ class Checkouts:
         self._options = pool.options
         self._sim = pool.sim
 
-    def obtain(self, waiter: Waiter | None, owner: Process) -> Generator[Any, Any, Link]:
+    def obtain(self, waiter: Waiter | None, owner: Process) -> Generator[Any, Any, PhysicalLink]:
         """Acquire a usable connection, opening or waiting for one if necessary (``yield from``).
 
         `waiter` is the request in the queue, or ``None`` if `owner` holds a slot already. Errors
@@ -199,7 +201,7 @@ class Checkouts:
 
     # -- private -------------------------------------------------------------------------------
 
-    def _choose(self, owner: Process, arrival: float) -> Generator[Any, Any, Link]:
+    def _choose(self, owner: Process, arrival: float) -> Generator[Any, Any, PhysicalLink]:
         """Return a usable connection. The caller holds a slot, which any exception releases."""
         connections = self._connections
         while True:
@@ -219,7 +221,9 @@ class Checkouts:
             connections.emit_evicted(link, reason)
             yield from self._wait_for_another(arrival)
 
-    def _reason_to_evict(self, link: Link, owner: Process) -> Generator[Any, Any, str | None]:
+    def _reason_to_evict(
+        self, link: PhysicalLink, owner: Process
+    ) -> Generator[Any, Any, str | None]:
         """Return the reason not to use a connection, or ``None``, after a check if one is due."""
         options, connections, now = self._options, self._connections, self._sim.now
         reason = outdated(link, now, options.recycle, connections.invalid_before)
@@ -242,7 +246,7 @@ class Checkouts:
         connections.invalidate_all()
         return "invalid"
 
-    def _open(self, owner: Process) -> Generator[Any, Any, Link]:
+    def _open(self, owner: Process) -> Generator[Any, Any, PhysicalLink]:
         """Open a connection in the caller's process."""
         connections, began = self._connections, self._sim.now
         if not self._options.connecting.free:
@@ -322,7 +326,7 @@ class CheckedOut(dict[Connection, Timer | None]):
         """Return each connection with its owner; `pool` is the name of the pool."""
         return [Held(f"connection {out.name!r} of pool {pool!r}", out.owner) for out in self]
 
-    def using(self, link: Link) -> Connection | None:
+    def using(self, link: PhysicalLink) -> Connection | None:
         """Return the checkout of a physical connection, or ``None`` if it is not checked out."""
         return next((connection for connection in self if connection.link is link), None)
 

@@ -11,7 +11,7 @@ from functools import partial
 from itertools import islice
 from typing import TYPE_CHECKING, Final
 
-from foundation_lab.services.connection_pool.connection import Link, retire_at
+from foundation_lab.services.connection_pool.connection import PhysicalLink, retire_at
 from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.units.instants import passed, window_number
 
@@ -32,7 +32,9 @@ def next_round(now: float, since: float, period: float) -> float:
     return since + (window_number(now - since, period) + 1) * period
 
 
-def idle_beyond(idle: Iterable[Link], number: int, now: float, idle_timeout: float) -> list[Link]:
+def idle_beyond(
+    idle: Iterable[PhysicalLink], number: int, now: float, idle_timeout: float
+) -> list[PhysicalLink]:
     """Return up to `number` connections that were not used for more than `idle_timeout` seconds.
 
     `idle` begins with the least recently used connection.
@@ -206,7 +208,7 @@ class LinkAgeing:
         """Return whether the options limit the lifetime or require keepalive checks."""
         return options.max_lifetime is not None or options.keepalive_time is not None
 
-    def begin(self, link: Link) -> None:
+    def begin(self, link: PhysicalLink) -> None:
         """Start the timers of a new connection."""
         options = self._options
         if options.max_lifetime is not None:
@@ -219,17 +221,17 @@ class LinkAgeing:
 
     # -- private -------------------------------------------------------------------------------
 
-    def _retire(self, link: Link) -> None:
+    def _retire(self, link: PhysicalLink) -> None:
         """Close a connection now if it is idle, otherwise when it is returned."""
         connections = self._connections
         link.ending = "max_lifetime"
         if connections.spare > 0 and link in connections.idle:
             connections.evict(link, "max_lifetime")
 
-    def _schedule_check(self, link: Link, interval: float) -> None:
+    def _schedule_check(self, link: PhysicalLink, interval: float) -> None:
         link.heartbeat = self._sim.call_in(interval, partial(self._check, link, interval))
 
-    def _check(self, link: Link, interval: float) -> None:
+    def _check(self, link: PhysicalLink, interval: float) -> None:
         """Check a connection if it is idle; it cannot be checked out during the check."""
         connections = self._connections
         if link not in connections.idle or not connections.slots.try_acquire():
@@ -240,7 +242,7 @@ class LinkAgeing:
         took = self._options.check.takes(link, connections.checks)
         link.heartbeat = self._sim.call_in(took, partial(self._check_ended, link, took, interval))
 
-    def _check_ended(self, link: Link, took: float, interval: float) -> None:
+    def _check_ended(self, link: PhysicalLink, took: float, interval: float) -> None:
         connections = self._connections
         connections.checking -= 1
         if not self._options.check.passed(link, took):

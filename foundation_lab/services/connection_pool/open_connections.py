@@ -12,7 +12,7 @@ from collections import deque
 from operator import attrgetter
 from typing import TYPE_CHECKING
 
-from foundation_lab.services.connection_pool.connection import Link
+from foundation_lab.services.connection_pool.connection import PhysicalLink
 from foundation_lab.services.connection_pool.maintenance import (
     ConnectionAdder,
     HouseKeeper,
@@ -62,8 +62,8 @@ class OpenConnections:
         self.invalid_before = sim.now
         self.opening = 0  # number of connections being opened by callers
         self.checking = 0  # number of keepalive checks in progress
-        self.links: dict[str, Link] = {}
-        self.idle: deque[Link] = deque()
+        self.links: dict[str, PhysicalLink] = {}
+        self.idle: deque[PhysicalLink] = deque()
         self.max_idle = size
         self.slots = Slots(sim, max(1, self.limit), f"a connection of pool {pool!r}", holders)
         self.checks = sim.stream(f"connection_manager.{pool}.validation_time")
@@ -125,16 +125,16 @@ class OpenConnections:
 
     # -- opening and closing -------------------------------------------------------------------
 
-    def new(self, began: float) -> Link:
+    def new(self, began: float) -> PhysicalLink:
         """Add and return a new open connection; the caller provides the slot for it."""
         now = self._sim.now
-        link = Link(self._new_name(), began, now, now)
+        link = PhysicalLink(self._new_name(), began, now, now)
         self.links[link.name] = link
         if self._ageing is not None:
             self._ageing.begin(link)
         return link
 
-    def emit_opened(self, link: Link) -> None:
+    def emit_opened(self, link: PhysicalLink) -> None:
         """Emit the event that a connection was opened."""
         took = link.born - link.started
         self._emit(events.connection.Opened(self._pool, link.name, took))
@@ -143,12 +143,12 @@ class OpenConnections:
         """Emit the event that a connection could not be opened."""
         self._emit(events.connection.ConnectFailed(self._pool, opened_by, took))
 
-    def emit_evicted(self, link: Link, reason: str) -> None:
+    def emit_evicted(self, link: PhysicalLink, reason: str) -> None:
         """Emit the event that a connection was closed."""
         age = self._sim.now - link.born
         self._emit(events.connection.Evicted(self._pool, link.name, reason, age))
 
-    def take(self) -> Link | None:
+    def take(self) -> PhysicalLink | None:
         """Remove and return an idle connection, or ``None``; the caller holds a slot."""
         if not self.idle:
             return None
@@ -157,7 +157,7 @@ class OpenConnections:
             self._housekeeper.look()
         return link
 
-    def put(self, link: Link) -> str | None:
+    def put(self, link: PhysicalLink) -> str | None:
         """Make a connection idle, or close it if it is not to be kept; release its slot.
 
         Returns:
@@ -175,7 +175,7 @@ class OpenConnections:
         self._housekeeper.look()
         return None
 
-    def drop(self, link: Link) -> None:
+    def drop(self, link: PhysicalLink) -> None:
         """Close a connection that is not idle and release its slot; the caller emits the event."""
         self.discard(link)
         if self.background:
@@ -183,12 +183,12 @@ class OpenConnections:
         self.slots.release()
         self._refill()
 
-    def discard(self, link: Link) -> None:
+    def discard(self, link: PhysicalLink) -> None:
         """Close a connection that is not idle but keep its slot; the caller emits the event."""
         del self.links[link.name]
         link.close()
 
-    def evict(self, link: Link, reason: str) -> None:
+    def evict(self, link: PhysicalLink, reason: str) -> None:
         """Close an idle connection that is not reserved for a granted request."""
         self.idle.remove(link)
         self.discard(link)
@@ -293,7 +293,7 @@ class OpenConnections:
 
     # -- private -------------------------------------------------------------------------------
 
-    def _reason_to_close(self, link: Link) -> str | None:
+    def _reason_to_close(self, link: PhysicalLink) -> str | None:
         if self.draining:
             return "drained"
         if link.ending is not None:
@@ -302,7 +302,7 @@ class OpenConnections:
             return "resized"
         return "overflow" if len(self.idle) >= self.max_idle else None
 
-    def _remove_oldest(self) -> Link:
+    def _remove_oldest(self) -> PhysicalLink:
         link = self.idle.popleft()
         self.discard(link)
         return link

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     import random
     from collections.abc import Callable
 
-    from foundation_lab.services.connection_pool.connection import Link
+    from foundation_lab.services.connection_pool.connection import PhysicalLink
     from foundation_lab.simulation.engine import Simulation
 
 
@@ -129,7 +129,7 @@ class LinkCheck(msgspec.Struct, frozen=True):
     timeout: float
     bypass: float | None
 
-    def due(self, link: Link, now: float) -> bool:
+    def due(self, link: PhysicalLink, now: float) -> bool:
         """Return whether a connection must be checked before its next use.
 
         Source: HikariCP, ``HikariPool.getConnection`` (last used more than `bypass` seconds ago);
@@ -139,11 +139,11 @@ class LinkCheck(msgspec.Struct, frozen=True):
             return not link.fresh
         return passed(link.used + self.bypass, now)
 
-    def takes(self, link: Link, stream: random.Random) -> float:
+    def takes(self, link: PhysicalLink, stream: random.Random) -> float:
         """Return the duration of a check in seconds: until the response or the timeout."""
         seconds = self.timeout if link.dead and link.silent else self.seconds.sample(stream)
         return min(seconds, self.timeout)
 
-    def passed(self, link: Link, took: float) -> bool:
+    def passed(self, link: PhysicalLink, took: float) -> bool:
         """Return whether a check that took `took` seconds succeeded; at the timeout it fails."""
         return not link.dead and took < self.timeout

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from foundation_lab.simulation.engine import Simulation
 
 
-class Turn(msgspec.Struct, eq=False):
+class WorkTurn(msgspec.Struct, eq=False):
     """One call to `CustomService.work`.
 
     Attributes:
@@ -64,7 +64,7 @@ class Worker:
         self.process, self.emitter = process, sim.telemetry.running
         self.crew: Crew | None = None
         self.has_served = False
-        self.turn = Turn(self, sim._now)
+        self.turn = WorkTurn(self, sim._now)
         self.periods, self.seconds = array("d"), 0.0
 
     @property
@@ -160,7 +160,7 @@ class Ceiling:
         self._spare_until = -math.inf  # the last time with fewer at work than at the peak
         self._has_held_back = self._is_refuted = False
 
-    def begin(self, turn: Turn, now: float) -> None:
+    def begin(self, turn: WorkTurn, now: float) -> None:
         """Note that a turn begins."""
         turn.ceiling = self
         self._change(now, 1)

@@ -188,7 +188,7 @@ class RoundRobin(Algorithm):
         self._next = 0
 
 
-class Schedule:
+class SmoothRound:
     """Smooth weighted round robin: spreads the picks of each host evenly over a round.
 
     Every pick adds its weight to the credit of each host. The host with the highest credit (the
@@ -227,10 +227,10 @@ class Schedule:
 
 
 class _Scheduled(Algorithm):
-    """Base class of algorithms with a `Schedule`."""
+    """Base class of algorithms with a `SmoothRound`."""
 
     def __init__(self) -> None:
-        self._schedule = Schedule()
+        self._schedule = SmoothRound()
         self._weights = Weights()
 
     def forget(self, host: Host) -> None:
@@ -243,7 +243,7 @@ class _Scheduled(Algorithm):
 
 
 class SmoothWeighted(_Scheduled):
-    """Picks hosts by weighted round robin, as in nginx; see `Schedule`."""
+    """Picks hosts by weighted round robin, as in nginx; see `SmoothRound`."""
 
     name = "weighted"
 
@@ -263,8 +263,9 @@ class SmoothWeighted(_Scheduled):
 class LeastRequest(_Scheduled):
     """Base class of algorithms that compare the load of hosts.
 
-    If all weights are equal, `least` picks the host. Otherwise a `Schedule` does, with the weight
-    of each host divided by its load, so that a host with a small weight still gets some requests.
+    If all weights are equal, `least` picks the host. Otherwise a `SmoothRound` does, with the
+    weight of each host divided by its load, so that a host with a small weight still gets some
+    requests.
     Source: Envoy, "Weighted least request"
     (https://www.envoyproxy.io/docs/envoy/latest/intro/arch_overview/upstream/load_balancing/load_balancers),
     with its default `active_request_bias` of 1.

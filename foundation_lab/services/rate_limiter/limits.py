@@ -31,7 +31,7 @@ Reservation = tuple[tuple[int, int, float], ...]
 """Reserved permits: tuples of the first cycle, the number of cycles and the permits of each."""
 
 
-class Limit(Protocol):
+class KeyLimit(Protocol):
     """Interface of the limit of one key.
 
     `wait_for` rounds up, so that `amount` is available at ``now + wait_for(now, amount)``.
@@ -52,7 +52,7 @@ class Limit(Protocol):
 
 
 @runtime_checkable
-class Reserving(Limit, Protocol):
+class Reserving(KeyLimit, Protocol):
     """Interface of limits whose future permits can be reserved.
 
     Call `wait_for` before `reserve`: it returns the seconds until the reserved permits may be used.

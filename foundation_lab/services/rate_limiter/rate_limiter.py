@@ -1,6 +1,6 @@
 """The rate limiter: limits the number of permits per key in a span of virtual time.
 
-A `Limit` counts the permits of one key. The limiter queues the requests that wait for them.
+A `KeyLimit` counts the permits of one key. The limiter queues the requests that wait for them.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Generator
 
     from foundation_lab.errors import ServiceError
-    from foundation_lab.services.rate_limiter.limits import Limit
+    from foundation_lab.services.rate_limiter.limits import KeyLimit
     from foundation_lab.simulation.engine import Simulation
     from foundation_lab.simulation.kernel.waiting import Wait
     from foundation_lab.simulation.node_clock import Clock, NodeClock
@@ -97,7 +97,7 @@ class RateLimiter(Service):
         self,
         sim: Simulation,
         name: str,
-        limit: Callable[[], Limit],
+        limit: Callable[[], KeyLimit],
         *,
         clock: NodeClock | None = None,
     ) -> None:
@@ -108,7 +108,7 @@ class RateLimiter(Service):
         )
         self._clock: Clock = sim if clock is None else clock
         self._lasting = float if clock is None else clock.lasting
-        self._limits: dict[str, Limit] = {}
+        self._limits: dict[str, KeyLimit] = {}
         self._queues: dict[str, deque[_Request]] = {}
         self._reserving: dict[_Request, None] = {}
         # called here to report an invalid limit now, not at the first request
@@ -276,13 +276,13 @@ class RateLimiter(Service):
                 timer.cancel()
         self._take(limit, key, amount)
 
-    def _wait_for(self, limit: Limit, key: str, amount: float) -> float:
+    def _wait_for(self, limit: KeyLimit, key: str, amount: float) -> float:
         now, queue = self._clock.now, self._queues.get(key)
         return max(
             limit.wait_for(now, amount), limit.wait_for(now, queue[0].amount) if queue else 0
         )
 
-    def _enqueue(self, limit: Limit, key: str, request: _Request) -> Generator[Any, Any, None]:
+    def _enqueue(self, limit: KeyLimit, key: str, request: _Request) -> Generator[Any, Any, None]:
         """Wait until the request is at the head of the queue and enough permits are available."""
         queue = self._queues.setdefault(key, deque())
         queue.append(request)
@@ -313,7 +313,7 @@ class RateLimiter(Service):
         finally:
             del self._reserving[request]
 
-    def _give_up(self, request: _Request, limit: Limit, key: str) -> None:
+    def _give_up(self, request: _Request, limit: KeyLimit, key: str) -> None:
         request.error = self._denied(limit, key, request.amount)
         request.wake()
 
@@ -329,7 +329,7 @@ class RateLimiter(Service):
         if request.error is not None:
             raise request.error
 
-    def _limit(self, key: str, amount: float, *, at_once: bool = True) -> Limit:
+    def _limit(self, key: str, amount: float, *, at_once: bool = True) -> KeyLimit:
         """Return the limit of a key; check that it can grant `amount`, `at_once` or over cycles."""
         limit = self._limits.get(key)
         if limit is None:
@@ -343,15 +343,15 @@ class RateLimiter(Service):
             )
         return limit
 
-    def _take(self, limit: Limit, key: str, amount: float) -> None:
+    def _take(self, limit: KeyLimit, key: str, amount: float) -> None:
         limit.take(self._clock.now, amount)
         self._allowed(limit, key, amount)
 
-    def _allowed(self, limit: Limit, key: str, amount: float) -> None:
+    def _allowed(self, limit: KeyLimit, key: str, amount: float) -> None:
         left = limit.remaining(self._clock.now)
         self._emit(events.rate_limiter.Allowed(self.name, key, amount, left))
 
-    def _denied(self, limit: Limit, key: str, amount: float) -> RateLimited:
+    def _denied(self, limit: KeyLimit, key: str, amount: float) -> RateLimited:
         after = self._wait_for(limit, key, amount)
         self._emit(events.rate_limiter.Denied(self.name, key, amount, after))
         return self._refusal(after)

@@ -16,9 +16,9 @@ from foundation_lab.services.queue.consumer import Consumer
 from foundation_lab.services.replica_set.consumer_workers import ConsumerWorkers, backlog
 from foundation_lab.services.replica_set.replica_set import ReplicaSet
 from foundation_lab.services.replica_set.scaling_rules import (
+    DesiredSize,
     ScalingHistory,
     ScalingRules,
-    Verdict,
 )
 from foundation_lab.services.service import Service
 from foundation_lab.simulation.checks.foreign import warn_if_foreign
@@ -209,11 +209,11 @@ class Autoscaler(Service):
         values = [(value, count) for value, count in self._values if math.isfinite(value)]
         metric = _mean([value for value, _ in values]) if values else 0.0
         if not present:  # its event shows that there are still no workers
-            recommended, verdict = 0, Verdict(0, "")
+            recommended, verdict = 0, DesiredSize(0, "")
         elif present > self.maximum:
-            recommended, verdict = self.maximum, Verdict(self.maximum, "maximum")
+            recommended, verdict = self.maximum, DesiredSize(self.maximum, "maximum")
         elif present < self.minimum:
-            recommended, verdict = self.minimum, Verdict(self.minimum, "minimum")
+            recommended, verdict = self.minimum, DesiredSize(self.minimum, "minimum")
         elif not self._sharing or not values:
             return present
         else:
@@ -270,10 +270,12 @@ class Autoscaler(Service):
             metric = self._value()
             wanted = workers.poll(metric, self.minimum)
             if wanted != workers.desired:
-                self._apply(metric if math.isfinite(metric) else 0.0, wanted, Verdict(wanted, ""))
+                self._apply(
+                    metric if math.isfinite(metric) else 0.0, wanted, DesiredSize(wanted, "")
+                )
                 self._forget()  # the rules start afresh after each activation
 
-    def _apply(self, metric: float, recommended: int, verdict: Verdict) -> None:
+    def _apply(self, metric: float, recommended: int, verdict: DesiredSize) -> None:
         """Emit a decision, and carry it out."""
         replicas = self._scaled
         present, ready, desired = replicas.desired, replicas.ready, verdict.replicas
@@ -320,7 +322,7 @@ class Autoscaler(Service):
             ready, cautious, self.target, unready=unready, tolerance=self.tolerance
         )
 
-    def _reason(self, verdict: Verdict, metric: float) -> str:
+    def _reason(self, verdict: DesiredSize, metric: float) -> str:
         present = self._scaled.desired
         if not self.minimum <= present <= self.maximum:
             return f"outside of {self.minimum} to {self.maximum}"

@@ -90,14 +90,14 @@ class Replicas:
         """Return the replicas in the given state."""
         return [replica for replica in self._replicas_by_name.values() if replica.state is state]
 
-    def counts(self, generation: int) -> tuple[Counts, Counts]:
+    def counts(self, generation: int) -> tuple[ReplicaCounts, ReplicaCounts]:
         """Return the numbers of replicas of older generations and of the given one."""
         ready, pending = (
             [replica.generation == generation for replica in self.in_state(state)]
             for state in (ReplicaState.READY, ReplicaState.PENDING)
         )
-        new = Counts(sum(ready), sum(pending))
-        return Counts(len(ready) - new.ready, len(pending) - new.pending), new
+        new = ReplicaCounts(sum(ready), sum(pending))
+        return ReplicaCounts(len(ready) - new.ready, len(pending) - new.pending), new
 
     def to_stop(self, count: int, generation: int, *, old: bool) -> list[Replica]:
         """Return up to `count` replicas to stop first: of the current generation, or `old` ones.
@@ -121,7 +121,7 @@ class Replicas:
 # counting draining ones, and no step reduces the ready ones below `desired` - `max_unavailable`.
 
 
-class Counts(NamedTuple):
+class ReplicaCounts(NamedTuple):
     """Numbers of replicas of one generation, or of all older ones, without draining replicas."""
 
     ready: int = 0
@@ -133,7 +133,7 @@ class Counts(NamedTuple):
         return self.ready + self.pending
 
 
-class Step(NamedTuple):
+class ScalingStep(NamedTuple):
     """Numbers of replicas to start, and of old and new replicas to stop."""
 
     start: int = 0
@@ -142,8 +142,8 @@ class Step(NamedTuple):
 
 
 def next_step(
-    desired: int, old: Counts, new: Counts, *, max_surge: int, max_unavailable: int
-) -> Step:
+    desired: int, old: ReplicaCounts, new: ReplicaCounts, *, max_surge: int, max_unavailable: int
+) -> ScalingStep:
     """Return how many replicas to start and stop now.
 
     New replicas are started within the limit of `max_surge`. Old replicas that are not ready are
@@ -169,7 +169,7 @@ def next_step(
     stop_old = unready + ready
     # the limit is exceeded only after `desired` was reduced: stop new replicas that are not ready
     excess = min(new.pending, old.all - stop_old + new.all - most)
-    return Step(start, stop_old, max(0, new.all - desired, excess))
+    return ScalingStep(start, stop_old, max(0, new.all - desired, excess))
 
 
 def share_of(name: str, value: float, replicas: int, *, up: bool) -> int:

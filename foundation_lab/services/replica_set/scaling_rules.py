@@ -109,7 +109,7 @@ _LOWEST_STEP_LIMIT = 4
 """Without a ``behavior``, a decision may multiply the replicas by the factor, or go up to this."""
 
 
-class Verdict(NamedTuple):
+class DesiredSize(NamedTuple):
     """The desired number of replicas, and what limited it if it is not the recommended one."""
 
     replicas: int
@@ -143,7 +143,7 @@ class ScalingHistory:
         self._window = max(rules.stabilisation for rules in both)
         self._period = max((p.period for rules in both for p in rules.policies), default=0.0)
 
-    def judge(self, now: float, present: int, recommended: int) -> Verdict:
+    def judge(self, now: float, present: int, recommended: int) -> DesiredSize:
         """Record a recommendation, and return the number of replicas that the rules allow.
 
         In the first call, the present number counts as a recommendation, too. This prevents scaling
@@ -160,10 +160,10 @@ class ScalingHistory:
         elif stable < present:
             verdict = self._downwards(now, present, stable)
         else:
-            verdict = Verdict(stable, "")
+            verdict = DesiredSize(stable, "")
         if verdict.limited_by or stable == recommended:
             return verdict
-        return Verdict(verdict.replicas, "stabilisation")
+        return DesiredSize(verdict.replicas, "stabilisation")
 
     def changed(self, now: float, before: int, after: int) -> None:
         """Record a change of the number of replicas."""
@@ -187,7 +187,7 @@ class ScalingHistory:
             return high  # even if that means growing after the load has fallen
         return min(max(present, low), high)
 
-    def _upwards(self, now: float, present: int, wanted: int) -> Verdict:
+    def _upwards(self, now: float, present: int, wanted: int) -> DesiredSize:
         if self._has_behavior:
             limits = [p.limit(self._before(now, p, present), up=True) for p in self.up.policies]
         else:
@@ -195,16 +195,16 @@ class ScalingHistory:
         allowed = max(present, *limits) if limits else present
         if wanted > min(allowed, self.most):
             limited_by = "policy" if allowed < self.most else "maximum"
-            return Verdict(min(allowed, self.most), limited_by)
-        return Verdict(wanted, "")
+            return DesiredSize(min(allowed, self.most), limited_by)
+        return DesiredSize(wanted, "")
 
-    def _downwards(self, now: float, present: int, wanted: int) -> Verdict:
+    def _downwards(self, now: float, present: int, wanted: int) -> DesiredSize:
         limits = [p.limit(self._before(now, p, present), up=False) for p in self.down.policies]
         allowed = min(present, *limits) if limits else present
         if wanted < max(allowed, self.least):
             limited_by = "policy" if allowed > self.least else "minimum"
-            return Verdict(max(allowed, self.least), limited_by)
-        return Verdict(wanted, "")
+            return DesiredSize(max(allowed, self.least), limited_by)
+        return DesiredSize(wanted, "")
 
     def _before(self, now: float, policy: ScalingPolicy, present: int) -> int:
         """Return the number of replicas at the beginning of a policy's current period."""

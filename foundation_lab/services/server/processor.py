@@ -13,7 +13,7 @@ from collections.abc import Collection
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
-from foundation_lab.services.backend.processor_sharing import Job, SharedCores
+from foundation_lab.services.backend.processor_sharing import CpuJob, SharedCores
 from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.simulation.kernel.waiting import Progress
 from foundation_lab.simulation.resources.usage_log import UsageLog
@@ -38,7 +38,7 @@ class Computation:
     seconds: float
     done: Progress
     part: SharedCores | None = None
-    job: Job | None = None
+    job: CpuJob | None = None
 
 
 class Processor:

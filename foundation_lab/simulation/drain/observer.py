@@ -28,7 +28,7 @@ from foundation_lab.units.instants import passed
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
-    from foundation_lab.recording.manifest.followed_work import Failure, StateName
+    from foundation_lab.recording.manifest.followed_work import ItemFailure, StateName
     from foundation_lab.recording.recording import Recording
     from foundation_lab.recording.work.follower import Finale
     from foundation_lab.recording.work.from_aggregates import Trail
@@ -197,7 +197,7 @@ class Observer:
             self._age_of_cleared_fault = max(self._age_of_cleared_fault, age)
 
     def _pass_on(
-        self, follower: Follower, record: Record, start: float, failure: Failure | None
+        self, follower: Follower, record: Record, start: float, failure: ItemFailure | None
     ) -> None:
         end = End(start, record.time - start, "LATE_FAILED" if failure else "LATE_OK", failure)
         if self._needs_ids:

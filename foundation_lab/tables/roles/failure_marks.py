@@ -48,7 +48,7 @@ _ERRORS: Final = ("failure", "error")
 _BY_RELIABILITY: Final = (*_VERDICTS, *_STATUSES, FLAG, *_ERRORS)
 
 
-class Mark(NamedTuple):
+class FailureMark(NamedTuple):
     """What one column says about failures.
 
     Attributes:
@@ -91,7 +91,7 @@ def role_of(name: str) -> str | None:
     )
 
 
-def marks_in(columns: Iterable[pl.Series]) -> list[Mark]:
+def marks_in(columns: Iterable[pl.Series]) -> list[FailureMark]:
     """Return the columns that say how work ended, the most reliable first.
 
     Args:
@@ -109,12 +109,12 @@ def marks_in(columns: Iterable[pl.Series]) -> list[Mark]:
             continue
         values = _plain(column).unique().sort()
         if (bad := _failures_among(values, role)) is not None:
-            marks.append(Mark(values, role, frozenset(bad)))
+            marks.append(FailureMark(values, role, frozenset(bad)))
     marks.sort(key=lambda mark: _BY_RELIABILITY.index(mark.role))
     return list(_without_overruled(marks))
 
 
-def needed_for(marks: Iterable[Mark], rows: pl.DataFrame) -> tuple[list[Mark], int]:
+def needed_for(marks: Iterable[FailureMark], rows: pl.DataFrame) -> tuple[list[FailureMark], int]:
     """Return the marks that each find further failures among some rows, and the total found."""
     needed, unmarked = [], rows
     for mark in marks:
@@ -124,7 +124,7 @@ def needed_for(marks: Iterable[Mark], rows: pl.DataFrame) -> tuple[list[Mark], i
     return needed, len(rows) - len(unmarked)
 
 
-def condition_of(marks: Sequence[Mark]) -> str:
+def condition_of(marks: Sequence[FailureMark]) -> str:
     """Return a polars expression for the marked rows, as code."""
     return any_of([term for mark in marks for term in _terms(mark)])
 
@@ -227,7 +227,7 @@ def _is_success(status: str, role: str) -> bool | None:
     return is_negated if parts and statuses.means_failure(parts[-1]) else None
 
 
-def _without_overruled(marks: Sequence[Mark]) -> Iterator[Mark]:
+def _without_overruled(marks: Sequence[FailureMark]) -> Iterator[FailureMark]:
     """Apply the precedence of an import to marks that are sorted by reliability."""
     has_verdicts = any(mark.role == "success" and not mark.values.has_nulls() for mark in marks)
     deciding = [
@@ -246,7 +246,7 @@ def _without_overruled(marks: Sequence[Mark]) -> Iterator[Mark]:
 # -- Writing the condition -------------------------------------------------------------------------
 
 
-def _terms(mark: Mark) -> list[str]:
+def _terms(mark: FailureMark) -> list[str]:
     """Return simple conditions whose union is true in the marked rows, and false in all others."""
     values, column = mark.values, f"pl.col({literal(mark.name)})"
     if values.dtype == pl.Boolean:
@@ -277,7 +277,7 @@ def _is_in(values: pl.Series, some: list[Any]) -> str:
     return f"pl.col({literal(values.name)}).{cast}is_in({literal(some)}{nulls})"
 
 
-def _of_truth_values(mark: Mark, column: str) -> str:
+def _of_truth_values(mark: FailureMark, column: str) -> str:
     failure = mark.role in {FLAG, *_ERRORS}
     if not mark.values.has_nulls():
         return column if failure else f"~{column}"

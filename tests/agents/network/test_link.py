@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from foundation_lab.agents import AgentRegistry, Coordinator, MajorityVote, Network
-from foundation_lab.agents.network.link import Link
+from foundation_lab.agents.network.link import DirectedLink
 from foundation_lab.distributions.compositions import Shifted
 from foundation_lab.distributions.distribution import exponential, gamma, lognormal
 from foundation_lab.errors import AgentsBusy, BackendError
@@ -38,7 +38,9 @@ DISTRIBUTIONS = [exponential(1), lognormal(1, 0.5), gamma(1, 0.5), Dice(), Shift
 @pytest.mark.parametrize("later", DISTRIBUTIONS)
 def test_link_draws_what_its_streams_give(first: Distribution, later: Distribution) -> None:
     sim = Simulation(seed=1)
-    link = Link(lambda purpose, sender, to: stream_seed(1, f"{purpose}.{sender}>{to}"), "a", "b")
+    link = DirectedLink(
+        lambda purpose, sender, to: stream_seed(1, f"{purpose}.{sender}>{to}"), "a", "b"
+    )
     latencies, losses = sim.stream("latency.a>b"), sim.stream("loss.a>b")
     for number in range(200):
         link.messages += 1

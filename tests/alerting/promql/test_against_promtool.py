@@ -12,7 +12,7 @@ from foundation_lab.alerting.on_series.rules import AlertRule, RecordingRule, Ru
 from foundation_lab.alerting.promql.evaluation import Evaluation
 from foundation_lab.alerting.promql.labels import NAME, without
 from foundation_lab.alerting.promql.parsing import parse
-from foundation_lab.alerting.promql.store import Store
+from foundation_lab.alerting.promql.store import SampleStore
 from foundation_lab.telemetry.metrics.series import source_of
 from foundation_lab.telemetry.promql.notation import seconds
 from tests.alerting.promql.drawn import Source, drawn_series
@@ -215,7 +215,7 @@ def test_values_equal_those_of_prometheus(tmp_path: Path, version: int) -> None:
     (answer,) = answers(tmp_path, [Case(series, "", [(query, times) for query in asked.values()])])
     ticks = np.array(times) * 1000
     for query, text in asked.items():
-        store = Store(source_of(series), [], 600, prometheus=version)
+        store = SampleStore(source_of(series), [], 600, prometheus=version)
         store.read(0, 10**6)
         evaluation = Evaluation(store, ticks.astype(int))
         with np.errstate(all="ignore"):

@@ -7,11 +7,16 @@ import pytest
 from scipy import stats
 
 from foundation_lab.analytics.comparisons import wording
-from foundation_lab.analytics.comparisons.changed_metrics import Move, Overview, Row, move_of
+from foundation_lab.analytics.comparisons.changed_metrics import (
+    ChangeRow,
+    ChangeTable,
+    Move,
+    move_of,
+)
 from foundation_lab.analytics.comparisons.effects import effects_of
 from foundation_lab.analytics.comparisons.findings import finding_of, without_repeats
 from foundation_lab.analytics.comparisons.panels import course_over_seeds
-from foundation_lab.analytics.comparisons.replicates import Contrast, Profile
+from foundation_lab.analytics.comparisons.replicates import Contrast, RunTallies
 from foundation_lab.documents.cells import is_strong
 from foundation_lab.units.values import Formatter
 from tests.analytics.fault_effects.by_hand import items_with
@@ -27,8 +32,8 @@ LIFO = items_with(np.where(WAITS == 1, 4, WAITS / 2))
 
 def contrast(*afters, before=USUAL, name="web"):
     sides = (
-        [Profile.of(before, (0, 120))] * len(afters),
-        [Profile.of(one, (0, 120)) for one in afters],
+        [RunTallies.of(before, (0, 120))] * len(afters),
+        [RunTallies.of(one, (0, 120)) for one in afters],
     )
     labels = {"name": name, "noun": "request", "slice": name, "conditions": {"client": name}}
     return Contrast(**labels, sides=sides, has_seeds=len(afters) > 1)
@@ -43,9 +48,9 @@ def significant(stream, **options):
 
 
 def overview(*streams):
-    rows, tested = [Row.of(stream) for stream in streams], effects(*streams)
+    rows, tested = [ChangeRow.of(stream) for stream in streams], effects(*streams)
     moves = [move_of(effect, rows) for effect in tested if effect.outcome == "found"]
-    return Overview.of(rows, tested, moves, Formatter())
+    return ChangeTable.of(rows, tested, moves, Formatter())
 
 
 def record(effect):
@@ -161,7 +166,7 @@ def test_seeds_show_a_backlog_although_the_successes_are_as_fast():
 
 def test_ranking_puts_regressions_and_failures_first_and_load_last():
     def move(metric, before, after, weight=1, **flags):
-        row = Row(f"{before} {after}", "job", {metric: (before, after)}, weight=weight)
+        row = ChangeRow(f"{before} {after}", "job", {metric: (before, after)}, weight=weight)
         return Move(row, metric, **flags)
 
     ranked = [
@@ -173,7 +178,7 @@ def test_ranking_puts_regressions_and_failures_first_and_load_last():
         move("p50", 1, 1.19, is_tolerated=True),
         move("throughput", 100, 1),
     ]
-    found = Overview.of([], [], ranked[::-1], Formatter())
+    found = ChangeTable.of([], [], ranked[::-1], Formatter())
     assert (found.moves, found.leading) == (ranked, [ranked[0], ranked[4]])
 
 
@@ -253,5 +258,5 @@ def test_the_interval_of_an_error_rate_is_relative_to_its_baseline():
 
 
 def test_a_change_in_a_period_names_it():
-    move = Move(Row("web", "request", {"p50": (1, 2)}, period=(30, 60)), "p50")
+    move = Move(ChangeRow("web", "request", {"p50": (1, 2)}, period=(30, 60)), "p50")
     assert wording.clause(move, Formatter()).endswith(Formatter().span(30, 60))

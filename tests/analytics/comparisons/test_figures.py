@@ -6,19 +6,21 @@ from bs4 import BeautifulSoup
 
 from foundation_lab import lab
 from foundation_lab.analytics.comparisons import figures, wording
-from foundation_lab.analytics.comparisons.changed_metrics import Move, Overview, Row
+from foundation_lab.analytics.comparisons.changed_metrics import ChangeRow, ChangeTable, Move
 from foundation_lab.analytics.comparisons.charts import charted
 from foundation_lab.units.values import Formatter, OpenFigure
 from tests.reporting.pages import render
 from tests.reporting.report.kiosk import run
 
-WEB = Row("web", "request", {"error_rate": (0, 0.2), "p50": (4, 1), "mean": (4, 2), "p99": (9, 3)})
-MAIL = Row("mail", "message", {"p50": (1, 3), "throughput": (5, 2)})
+WEB = ChangeRow(
+    "web", "request", {"error_rate": (0, 0.2), "p50": (4, 1), "mean": (4, 2), "p99": (9, 3)}
+)
+MAIL = ChangeRow("mail", "message", {"p50": (1, 3), "throughput": (5, 2)})
 
 
 def overview(*rows):
     moves = [Move(row, metric) for row in rows for metric in row.values]
-    return Overview.of(rows, [], moves, Formatter())
+    return ChangeTable.of(rows, [], moves, Formatter())
 
 
 def shown(found):
@@ -43,7 +45,7 @@ def test_a_latency_that_only_seems_better_is_no_good_news():
 
 
 def test_a_bound_stays_a_bound():
-    row = Row("web", "request", {"p99": (1, OpenFigure.between(5, float("inf")))})
+    row = ChangeRow("web", "request", {"p99": (1, OpenFigure.between(5, float("inf")))})
     assert shown(overview(row)) == [("`web` p99 latency", "at least 5 s", "bad")]
 
 

@@ -5,7 +5,7 @@ from collections import Counter
 import pytest
 
 from foundation_lab import lab
-from foundation_lab.analytics.comparisons.changed_metrics import Move, Overview, Row
+from foundation_lab.analytics.comparisons.changed_metrics import ChangeRow, ChangeTable, Move
 from foundation_lab.analytics.comparisons.skipped_steps import skips_between
 from foundation_lab.recording.work.journeys.members import Reach
 from foundation_lab.units.values import Formatter
@@ -14,7 +14,7 @@ from tests.analytics.comparisons.models import bakery_run, bakery_sweep, gallery
 
 def move(name, items, metric, before, after, *, is_growing=False):
     values = {"started": (items, items), "in_flight": (0, items / 2 * is_growing)}
-    row = Row(name, "job", values | {metric: (before, after)}, overloads=(False, is_growing))
+    row = ChangeRow(name, "job", values | {metric: (before, after)}, overloads=(False, is_growing))
     return Move(row, metric)
 
 
@@ -32,7 +32,7 @@ def move(name, items, metric, before, after, *, is_growing=False):
     ],
 )
 def test_what_outranks_a_doubled_latency_of_5000_requests(other, leader):
-    found = Overview.of([], [], [move("web", 5000, "p50", 1, 2), other], Formatter())
+    found = ChangeTable.of([], [], [move("web", 5000, "p50", 1, 2), other], Formatter())
     assert found.leading[0].row.name == leader
     assert found.plotted[0] == found.moves[0]  # plots keep the order by relative size
 
@@ -40,7 +40,7 @@ def test_what_outranks_a_doubled_latency_of_5000_requests(other, leader):
 @pytest.mark.parametrize(("items", "leader"), [(100, "web"), (300, "jobs")])
 def test_losses_are_ranked_by_their_count(items, leader):
     moves = [move("web", 5000, "error_rate", 0, 0.1), move("jobs", items, "error_rate", 0, 1)]
-    assert Overview.of([], [], moves, Formatter()).leading[0].row.name == leader
+    assert ChangeTable.of([], [], moves, Formatter()).leading[0].row.name == leader
 
 
 def assert_loss_leads(changes, step):

@@ -3,7 +3,7 @@
 import numpy as np
 
 from foundation_lab.analytics.fault_effects.comparison import Pair
-from foundation_lab.analytics.fault_effects.episodes import Effect, Occurrence
+from foundation_lab.analytics.fault_effects.episodes import Occurrence, WorkEffect
 from foundation_lab.analytics.fault_effects.recovery import Recovery
 from foundation_lab.analytics.streams.ledger import Ledger
 from foundation_lab.recording.work.kinds import REQUESTS
@@ -84,4 +84,4 @@ def pair_of(before, after, until=UNTIL):
 
 def effect_of(usual, affected, *harmed, recovered=None, is_lasting=False):
     pair = pair_of(usual, affected)
-    return Effect(pair, harmed, Recovery(recovered, is_lasting), usual, affected, pair)
+    return WorkEffect(pair, harmed, Recovery(recovered, is_lasting), usual, affected, pair)

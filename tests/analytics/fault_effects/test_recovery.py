@@ -3,7 +3,11 @@
 import numpy as np
 import pytest
 
-from foundation_lab.analytics.fault_effects.recovery import Period, harmed_measures, recovery_of
+from foundation_lab.analytics.fault_effects.recovery import (
+    FaultPeriod,
+    harmed_measures,
+    recovery_of,
+)
 from tests.analytics.fault_effects.by_hand import items_with, pair_of
 
 LASTING, UNKNOWN = (None, True), (None, False)
@@ -14,7 +18,7 @@ def steady(count, **places):
 
 
 def period(end, until, *, is_open=False):
-    return Period(0, 0, end, until, is_open)
+    return FaultPeriod(0, 0, end, until, is_open)
 
 
 def harms(before, after):
@@ -116,7 +120,10 @@ def test_work_that_exists_only_with_the_fault_can_fail_and_recover():
 @pytest.mark.parametrize(("usual", "expected"), [(15, ()), (16, ("wait",))])
 def test_sixteen_earlier_pieces_stand_in_where_the_twin_has_no_work(usual, expected):
     pair = pair_of(steady(usual), items_with([0.5] * 20 + [0.9] * 10), 30)
-    assert harmed_measures(pair.between(20, 30), Period(20, 20, 30, 30, is_open=False)) == expected
+    assert (
+        harmed_measures(pair.between(20, 30), FaultPeriod(20, 20, 30, 30, is_open=False))
+        == expected
+    )
 
 
 def test_a_known_delay_goes_on_while_it_is_visible_at_all():

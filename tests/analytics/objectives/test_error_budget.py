@@ -9,7 +9,7 @@ from foundation_lab.analytics.objectives.verdicts import objectives
 from foundation_lab.analytics.verdicts.run_verdicts import verdict_table
 from foundation_lab.cli.printing import terminal
 from foundation_lab.reporting.findings.evidence import Evidence
-from foundation_lab.reporting.run_report.request import Medium, Request
+from foundation_lab.reporting.run_report.request import Medium, ReportRequest
 from foundation_lab.reporting.run_report.sections import blocks_of
 from tests.analytics.objectives.models import shop
 from tests.documents.reading import sheets_of
@@ -74,7 +74,7 @@ def test_the_cell_and_the_terminal_open_with_the_verdicts():
     run = run_with((120.5, 30))
     assert "missed" in run._repr_html_().partition("caused")[0]
     assert "118 %" in run._repr_html_()
-    text = terminal.render(run, blocks_of(Request(Evidence(run), Medium.TERMINAL))).plain
+    text = terminal.render(run, blocks_of(ReportRequest(Evidence(run), Medium.TERMINAL))).plain
     assert "missed" in text.partition("caused")[0]
     assert "118 %" in text
 

@@ -5,7 +5,7 @@ import math
 import pytest
 from msgspec.structs import replace
 
-from foundation_lab.analytics.objectives.judge import Reading, judge
+from foundation_lab.analytics.objectives.judge import RunFigure, judge
 from foundation_lab.analytics.objectives.verdicts import objectives_of_totals
 from foundation_lab.analytics.streams.account import Client
 from foundation_lab.analytics.streams.latency import Latency
@@ -37,12 +37,12 @@ def work(started=200, ok=200, failed=0, **others):
     ],
 )
 def test_a_limit_is_judged_at_both_bounds(bounds, at_least, at_most, verdict):
-    met, _, undecided = judge(Reading(None, bounds=Bounds(*bounds)), at_least, at_most)
+    met, _, undecided = judge(RunFigure(None, bounds=Bounds(*bounds)), at_least, at_most)
     assert (met, bool(undecided)) == (verdict == "met", verdict == "no verdict")
 
 
 def test_bounds_that_look_equal_still_deny_a_verdict_between_them():
-    assert judge(Reading(0.9995, bounds=Bounds(0.9995, 1)), 0.9999, None).undecided
+    assert judge(RunFigure(0.9995, bounds=Bounds(0.9995, 1)), 0.9999, None).undecided
 
 
 @pytest.mark.parametrize(
@@ -63,19 +63,19 @@ def test_bounds_that_look_equal_still_deny_a_verdict_between_them():
     ],
 )
 def test_figure_within_its_limit_needs_the_support_of_the_run(requests, quantile, reason):
-    judgement = judge(Reading(0.5, requests, quantile=quantile), None, at_most=1)
+    judgement = judge(RunFigure(0.5, requests, quantile=quantile), None, at_most=1)
     assert (judgement.met, judgement.undecided) == (reason is None, reason)
 
 
 def test_a_miss_keeps_its_value_in_a_run_that_stood_still():
     requests = work(ok=100, stuck=100, standstill=60)
-    reading = Reading(requests.success, requests, is_success=True)
+    reading = RunFigure(requests.success, requests, is_success=True)
     assert judge(reading, at_least=0.9, at_most=None) == (False, 0.5, None)
 
 
 @pytest.mark.parametrize(("kind", "word"), [("bug", "bug"), ("violation", "rule")])
 def test_a_run_with_a_defect_meets_no_limit(kind, word):
-    judgement = judge(Reading(1, defects=[Defect(kind, "It broke.")]), 0, None)
+    judgement = judge(RunFigure(1, defects=[Defect(kind, "It broke.")]), 0, None)
     assert not judgement.met
     assert word in judgement.undecided
 
@@ -89,7 +89,7 @@ def test_a_run_with_a_defect_meets_no_limit(kind, word):
     ],
 )
 def test_a_latency_that_is_missing_has_a_reason(requests, reason):
-    assert reason in judge(Reading(None, requests, quantile=0.5), None, 1).undecided
+    assert reason in judge(RunFigure(None, requests, quantile=0.5), None, 1).undecided
 
 
 def objective_on(requests, metric, **keys):

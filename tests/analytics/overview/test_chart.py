@@ -18,7 +18,7 @@ from foundation_lab.analytics.overview.chart import overlays, resources_chart
 from foundation_lab.analytics.overview.component_rows import MOST_ROWS
 from foundation_lab.analytics.overview.stream_charts import MOST_OVERLAYS
 from foundation_lab.analytics.run_names import names_in
-from foundation_lab.charts.drawing.chart import Panel
+from foundation_lab.charts.drawing.chart import ChartPanel
 from foundation_lab.charts.drawing.marks import Label, Line, Points, Rule
 from foundation_lab.charts.palette import GREY, RED
 from foundation_lab.recording.manifest.schema import Defect
@@ -32,7 +32,7 @@ from tests.analytics.overview.models import (
 
 
 class Row(NamedTuple):
-    panel: Panel
+    panel: ChartPanel
     marks: list
     guides: list
 

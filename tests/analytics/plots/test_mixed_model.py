@@ -13,7 +13,7 @@ from foundation_lab.charts.palette import BLACK, BLUE, SKY
 from foundation_lab.errors import UnknownName
 from foundation_lab.reporting import charts
 from foundation_lab.reporting.plotting import plot
-from foundation_lab.units.clock import Clock
+from foundation_lab.units.clock import WallClock
 from foundation_lab.units.formatting import duration_text
 from tests.food_delivery import END, food_delivery
 from tests.reporting.drawn import Picture, assert_near
@@ -66,7 +66,7 @@ def test_runs_with_different_faults_have_no_bands():
 
 
 def test_short_span_late_in_a_run_has_distinct_labels():
-    labels = {tick.text for tick in time_ticks(RunTime(Clock(), 210.3, 210.7), 5)}
+    labels = {tick.text for tick in time_ticks(RunTime(WallClock(), 210.3, 210.7), 5)}
     assert labels >= {"210.4 s", "210.5 s", "210.6 s"}
 
 

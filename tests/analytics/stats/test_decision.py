@@ -11,7 +11,7 @@ from foundation_lab import lab
 from foundation_lab.analytics.inputs.runs import stacked
 from foundation_lab.analytics.results.captions import About, about_of, described
 from foundation_lab.analytics.stats import decision
-from foundation_lab.analytics.stats.decision import Outcome
+from foundation_lab.analytics.stats.decision import Conclusion
 from foundation_lab.prose import Note
 
 SAID = "rose from 22 ms to 4 s (not statistically significant)"
@@ -33,7 +33,7 @@ def result_of(library, cautions=(CAUTION,)):
     ],
 )
 def test_only_a_small_effect_can_be_denied(is_significant, is_large, expected):
-    assert Outcome.of(is_significant=is_significant, is_large=is_large) == expected
+    assert Conclusion.of(is_significant=is_significant, is_large=is_large) == expected
 
 
 def test_what_counts_as_large():

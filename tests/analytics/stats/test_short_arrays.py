@@ -12,7 +12,7 @@ from foundation_lab.analytics.stats.short_arrays import (
     row_medians,
 )
 from foundation_lab.measures.durations import percentiles_of
-from foundation_lab.recording.aggregates.sketch import Sample, Samples
+from foundation_lab.recording.aggregates.sketch import Sample, SampleBatch
 
 QUANTILES = [0, 0.1, 0.25, 0.5, 0.9, 0.99, 0.9995, 1]
 
@@ -51,4 +51,4 @@ def test_index_pairs(count):
 
 def test_samples_of_many_arrays_equal_those_of_each(values):
     arrays = [values, np.empty(0), np.array([-np.inf, 0.0, np.inf]), -values[:5], np.empty(0)]
-    assert Samples(arrays)[:] == [Sample.of(each) for each in arrays]
+    assert SampleBatch(arrays)[:] == [Sample.of(each) for each in arrays]

@@ -2,7 +2,13 @@
 
 import numpy as np
 
-from foundation_lab.analytics.utilisation.history import Capacities, History, Resource, Spans, Steps
+from foundation_lab.analytics.utilisation.history import (
+    Capacities,
+    Spans,
+    Steps,
+    UsageHistory,
+    UsedResource,
+)
 from foundation_lab.telemetry.resource_facts import GRANTED, HOLDING, WITHDRAWN
 
 
@@ -27,5 +33,5 @@ def history_of(*requests, capacities=(), kinds=()):
     spans = Spans.of(np.searchsorted(names, owners), *np.array(columns, float))
     slots = np.array([dict(capacities).get(name, 1) for name in names], float)
     steps = Steps.of(spans, Capacities(np.arange(len(names)), np.zeros(len(names)), slots))
-    resources = [Resource(name, dict(kinds).get(name, "pool"), name) for name in names]
-    return History(resources, spans, steps), np.array(who)
+    resources = [UsedResource(name, dict(kinds).get(name, "pool"), name) for name in names]
+    return UsageHistory(resources, spans, steps), np.array(who)

@@ -17,7 +17,7 @@ from foundation_lab import (
     lab,
     telemetry,
 )
-from foundation_lab.analytics.waterfalls.legs import Leg, Trace
+from foundation_lab.analytics.waterfalls.legs import Leg, LegTree
 from foundation_lab.analytics.waterfalls.rows import rows_of
 from foundation_lab.reporting import charts
 from foundation_lab.services.retry.backoff import Fixed
@@ -208,7 +208,7 @@ def test_too_many_legs_keep_the_last_the_failed_and_the_longest_with_their_paren
         "last": (8, 9, "ok"),
     }
     legs = [Leg(0, None, "root", 0, 0, "ok"), *(Leg(None, 0, n, *t) for n, t in times.items())]
-    found = rows_of(Trace(legs[0], legs), horizon=9)
+    found = rows_of(LegTree(legs[0], legs), horizon=9)
     kept = [[row.leg.name for row in found if row.rank < most] for most in (2, 3, 4)]
     assert kept == [["root", "last"], ["root", "bad", "last"], ["root", "long", "bad", "last"]]
 
@@ -236,10 +236,10 @@ def test_waits_between_spans_are_labelled_as_inferred():
 def test_too_many_legs_keep_a_short_one_that_was_waited_for_before_a_long_one_beside_it():
     root = Leg(0, None, "root", 0, 10, "ok")
     beside, awaited = Leg(1, 0, "beside", 1, 9, "ok"), Leg(2, 0, "awaited", 0, 1, "ok")
-    found = rows_of(Trace(root, [root, beside, awaited, Leg(3, 0, "last", 1, 10, "ok")]), 10)
+    found = rows_of(LegTree(root, [root, beside, awaited, Leg(3, 0, "last", 1, 10, "ok")]), 10)
     assert [row.leg.name for row in found if row.rank < 3] == ["root", "awaited", "last"]
 
 
 def test_spans_that_are_each_others_parents_are_all_drawn():
     legs = [Leg(0, 1, "a", 0, 2, "ok"), Leg(1, 0, "b", 0, 1, "ok"), Leg(2, 2, "c", 0, 1, "ok")]
-    assert sorted(row.leg.name for row in rows_of(Trace(legs[0], legs), 2)) == ["a", "b", "c"]
+    assert sorted(row.leg.name for row in rows_of(LegTree(legs[0], legs), 2)) == ["a", "b", "c"]

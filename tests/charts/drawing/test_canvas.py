@@ -9,7 +9,7 @@ from foundation_lab.charts.drawing.canvas import Canvas
 from foundation_lab.charts.drawing.chart import Axis
 from foundation_lab.charts.drawing.marks import Points
 from foundation_lab.charts.drawing.timeline import Timeline
-from foundation_lab.units.clock import Clock
+from foundation_lab.units.clock import WallClock
 
 
 @pytest.mark.parametrize(
@@ -23,4 +23,4 @@ def test_subtitle_counts_the_points_that_a_logarithmic_axis_cannot_show(scale, n
 
 def test_durations_keep_their_fractions_of_a_second():
     times = pl.Series([timedelta(milliseconds=n) for n in (250, 1500)])
-    assert Timeline(Clock()).at(times).tolist() == pytest.approx([0.25, 1.5])
+    assert Timeline(WallClock()).at(times).tolist() == pytest.approx([0.25, 1.5])

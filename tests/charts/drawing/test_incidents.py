@@ -7,18 +7,20 @@ import pytest
 
 import foundation_lab as fl
 from foundation_lab import lab
-from foundation_lab.charts.drawing.chart import Axis, Chart, Lane, Panel
+from foundation_lab.charts.drawing.chart import Axis, Chart, ChartPanel, Lane
 from foundation_lab.charts.drawing.incidents import lanes_of, lanes_of_runs, with_periods
 from foundation_lab.charts.drawing.marks import Box, Label, Rule
 from foundation_lab.charts.drawing.ruler import seats_of, shaded_periods, with_ruler_drawn
 from foundation_lab.charts.drawing.timeline import Timeline
 from foundation_lab.charts.shapes.curves import Curve, Panel as Curves
 from foundation_lab.charts.shapes.lines import lines
-from foundation_lab.units.clock import Clock
+from foundation_lab.units.clock import WallClock
 
 
 def chart_with(*lanes):
-    return Chart(title="", panels=[Panel(Axis(range=(0, 100)), Axis())], lanes=lanes, height=300)
+    return Chart(
+        title="", panels=[ChartPanel(Axis(range=(0, 100)), Axis())], lanes=lanes, height=300
+    )
 
 
 def lanes_with(outages, until=100):
@@ -76,7 +78,7 @@ def test_very_many_bands_that_overlap_become_one():
 
 
 def test_further_periods_are_placed_on_an_axis_of_dates():
-    time = Timeline(Clock(datetime.fromisoformat("2026-01-01T12:00"), 600), (0, 600))
+    time = Timeline(WallClock(datetime.fromisoformat("2026-01-01T12:00"), 600), (0, 600))
     chart = lines("", time, [Curves("", "", [Curve("", [0, 600], [1, 2])])])
     (lane,) = with_periods(chart, "incident", [(60, 120), (900, 960)]).lanes
     assert lane.spans == ((np.datetime64("2026-01-01T12:01"), np.datetime64("2026-01-01T12:02")),)

@@ -6,13 +6,13 @@ import pytest
 from foundation_lab.charts.drawing.marks import Band, Rule
 from foundation_lab.charts.drawing.timeline import Timeline
 from foundation_lab.charts.shapes import bars, dots, heat_map
-from foundation_lab.charts.shapes.curves import Curve, Limit, Panel, Parameter, Span
+from foundation_lab.charts.shapes.curves import Curve, LimitLine, Panel, Parameter, Shading
 from foundation_lab.charts.shapes.graph import Edge, graph
 from foundation_lab.charts.shapes.lines import lines
-from foundation_lab.units.clock import Clock
+from foundation_lab.units.clock import WallClock
 from foundation_lab.units.values import NUMBER, PER_SECOND, SECONDS, SHARE
 
-TIME = Timeline(Clock())
+TIME = Timeline(WallClock())
 LONG_NAMES = [f"{'the regional checkout service ' * 5}in {place}" for place in ("Europe", "Asia")]
 
 
@@ -32,10 +32,10 @@ def over_time(*curves, unit=NUMBER, **options):
 )
 def test_all_shapes_show_a_value_in_the_same_unit(unit, in_model_time, symbol, drawn):
     options = {"in_model_time": in_model_time}
-    time = Timeline(Clock(), **options)
+    time = Timeline(WallClock(), **options)
     line = lines("", time, [Panel("", unit, [Curve("", [1], [0.02])], quantity="q")])
-    bar = bars.bars("", ["a"], [bars.Panel("q", unit, [bars.Bars("", [0.02])])], **options)
-    dot = dots.dots("", ["a"], [dots.Column("q", unit, [dots.Dots("", [0], [0.02])])], **options)
+    bar = bars.bars("", ["a"], [bars.BarPanel("q", unit, [bars.BarGroup("", [0.02])])], **options)
+    dot = dots.dots("", ["a"], [dots.DotColumn("q", unit, [dots.Dots("", [0], [0.02])])], **options)
     titles = {line.panels[0].y.title, bar.panels[0].x.title, dot.panels[0].heading}
     assert titles == {f"q ({symbol})"}
     values = [*line.marks[0].y, *bar.marks[0].lengths, *dot.marks[0].x]
@@ -46,7 +46,7 @@ def test_all_shapes_show_a_value_in_the_same_unit(unit, in_model_time, symbol, d
 def test_long_names_stay_apart():
     curves = [Curve(name, [1], [1]) for name in LONG_NAMES]
     chart = lines("", TIME, [Panel(name, NUMBER, curves) for name in LONG_NAMES])
-    rows = bars.bars("", LONG_NAMES, [bars.Panel("", NUMBER, [bars.Bars("", [1, 2])])])
+    rows = bars.bars("", LONG_NAMES, [bars.BarPanel("", NUMBER, [bars.BarGroup("", [1, 2])])])
     nodes = graph("", [Edge(*LONG_NAMES, "", 1, "#000000")], {})
     assert len({panel.heading for panel in chart.panels}) == 2
     assert len({mark.name for mark in chart.marks}) == 2
@@ -87,7 +87,7 @@ def test_band_is_interrupted_where_there_is_no_interval():
 
 
 def test_limit_above_all_values_is_within_the_axis():
-    chart = over_time(Curve("", [1], [0.1]), unit=SECONDS, limits=[Limit(0.5)])
+    chart = over_time(Curve("", [1], [0.1]), unit=SECONDS, limits=[LimitLine(0.5)])
     (rule,) = (guide for guide in chart.guides if isinstance(guide, Rule))
     assert rule.start.y == 500 < chart.panels[0].y.range[1]
 
@@ -102,9 +102,9 @@ def test_sample_of_a_cloud_keeps_the_peak_with_its_text():
 
 
 def test_seconds_are_drawn_on_the_wall_clock():
-    time = Timeline(Clock.of("2026-03-02T12:00:00+01:00", 60))
+    time = Timeline(WallClock.of("2026-03-02T12:00:00+01:00", 60))
     curve = Curve("", [0], [1], kind="bars", ends=[10])
-    chart = lines("", time, [Panel("", NUMBER, [curve], spans=[Span(20, 30)])])
+    chart = lines("", time, [Panel("", NUMBER, [curve], spans=[Shading(20, 30)])])
     assert (chart.marks[0].places[0], *chart.marks[0].width) == (
         np.datetime64("2026-03-02T12:00:05"),
         10_000,
@@ -120,11 +120,11 @@ def test_interval_that_reaches_0_stays_on_a_logarithmic_axis():
 
 def test_tooltip_of_a_dot_has_its_row_its_value_and_its_interval():
     found = dots.Dots("", [1], [0.25], interval=([0.2], [0.3]))
-    chart = dots.dots("", ["a", "b"], [dots.Column("p99", SECONDS, [found])])
+    chart = dots.dots("", ["a", "b"], [dots.DotColumn("p99", SECONDS, [found])])
     assert chart.marks[0].texts == ["b: 250 ms (200–300 ms)"]
 
 
 def test_heat_map_joins_windows_without_losing_a_count():
-    counts = heat_map.Counts("", np.arange(1002), [0, 1], np.ones((1, 1001)))
+    counts = heat_map.BinCounts("", np.arange(1002), [0, 1], np.ones((1, 1001)))
     (heat,) = heat_map.heat_map("", TIME, [counts], "", NUMBER).marks
     assert (heat.cells.sum(), heat.x[-1], len(heat.x)) == (1001, 1001, heat.cells.shape[1] + 1)

@@ -4,7 +4,7 @@ import numpy as np
 import polars as pl
 import pytest
 
-from foundation_lab.charts.drawing.marks import Request
+from foundation_lab.charts.drawing.marks import PointRequest
 from foundation_lab.charts.shapes.curves import Curve
 from foundation_lab.charts.shapes.thinning import thinned
 
@@ -63,7 +63,7 @@ def test_band_keeps_the_peaks_of_both_edges():
 
 def test_dots_keep_their_peak_and_each_its_own_text_and_request():
     texts = [str(x) for x in X]
-    requests = [Request(text, "") for text in texts]
+    requests = [PointRequest(text, "") for text in texts]
     dots = thinned(Curve("", X, PEAK, kind="points", texts=texts, requests=requests), 50)
     assert len(dots.x) <= 50
     assert max(dots.y) == 99

@@ -5,7 +5,7 @@ import re
 import numpy as np
 import pytest
 
-from foundation_lab.charts.drawing.chart import Axis, Chart, Panel
+from foundation_lab.charts.drawing.chart import Axis, Chart, ChartPanel
 from foundation_lab.charts.drawing.marks import Line
 from foundation_lab.charts.drawing.scales import Scale
 from foundation_lab.charts.page.graphic import graphic_of
@@ -16,7 +16,7 @@ from foundation_lab.charts.plotly.figure import figure_of
 def stack(count):
     marks = [Line("a", [0.02, 9], [1, 2], BLUE, panel=panel) for panel in range(count)]
     edges = [(1 - (n + 1) / count, 1 - n / count) for n in range(count)]
-    panels = [Panel(Axis(scale="log"), Axis(), upward=each) for each in edges]
+    panels = [ChartPanel(Axis(scale="log"), Axis(), upward=each) for each in edges]
     return Chart(title="", panels=panels, marks=marks, height=140 * (count + 1))
 
 

@@ -11,7 +11,7 @@ import foundation_lab as fl
 from foundation_lab import lab
 from foundation_lab.agents import Network
 from foundation_lab.errors import InvalidFile, InvalidRecording, RunInterrupted
-from foundation_lab.experiments.fault_sweep.cells import Timing
+from foundation_lab.experiments.fault_sweep.cells import MeasuredTime
 from foundation_lab.experiments.sweep.experiment import Experiment
 from tests.experiments.fault_sweep.models import bank, gate_of, kiosk, shop, swept
 
@@ -69,9 +69,9 @@ def test_faults_with_their_own_length():
 @pytest.mark.parametrize(
     ("timing", "start", "shortest", "longest"),
     [
-        (Timing(0, 120), 20, 0.1, 20),
-        (Timing(0, 1), 0.2, 0.005, 0.2),
-        (Timing(100, 3700), 700, 0.1, 500),
+        (MeasuredTime(0, 120), 20, 0.1, 20),
+        (MeasuredTime(0, 1), 0.2, 0.005, 0.2),
+        (MeasuredTime(100, 3700), 700, 0.1, 500),
     ],
 )
 def test_default_times(timing, start, shortest, longest):

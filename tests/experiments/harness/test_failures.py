@@ -11,7 +11,7 @@ from foundation_lab import Simulation, Workload, lab, timestamps
 from foundation_lab.analytics.run_metrics.outcome import Outcome
 from foundation_lab.errors import ModelFailed
 from foundation_lab.experiments.harness.failures import line_of, shortfall
-from foundation_lab.experiments.sweep.results import Runs
+from foundation_lab.experiments.sweep.results import SettingRuns
 from tests.experiments.failing import with_failing_runs
 from tests.experiments.harness.models import sweep_here
 
@@ -126,7 +126,7 @@ def test_gate_fails_although_the_surviving_runs_meet_the_limit():
 
 def test_shortfall_tells_failed_runs_from_those_that_did_not_finish():
     def text(*outcomes, **setting):
-        return shortfall([Runs(setting, None, [0, 1, 2], dict(enumerate(outcomes)))])
+        return shortfall([SettingRuns(setting, None, [0, 1, 2], dict(enumerate(outcomes)))])
 
     assert text(Outcome()) == "2 of 3 runs did not finish, so the results are based on the other 1."
     assert text(Outcome("Why?\nBecause"), Outcome("Later")) == (

@@ -4,7 +4,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from foundation_lab.analytics.fault_effects.counterfactual import Finding
+from foundation_lab.analytics.fault_effects.counterfactual import EpisodeFinding
 from foundation_lab.analytics.fault_effects.periods import episodes_within
 from foundation_lab.analytics.fault_effects.reactions import FALLBACKS, OPENINGS, Reaction
 from foundation_lab.documents.cells import is_strong
@@ -130,7 +130,7 @@ def test_faults_are_named_with_their_times(faults, text):
 def test_reactions_are_named_only_beside_harm(reaction, text):
     for run, expected in ((steady(failed=DURING), [text]), (steady(), [])):
         (episode,) = episodes_within(run, [OUTAGE])
-        assert wording.reactions(Finding(episode, [reaction], has_struck=True)) == expected
+        assert wording.reactions(EpisodeFinding(episode, [reaction], has_struck=True)) == expected
 
 
 @pytest.mark.parametrize(

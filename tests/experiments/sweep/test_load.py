@@ -3,7 +3,7 @@
 import pytest
 
 from foundation_lab import Server, Simulation, Workload, lab, timestamps
-from foundation_lab.analytics.run_metrics.load import Load, cannot_have_settled
+from foundation_lab.analytics.run_metrics.load import MeanLoad, cannot_have_settled
 
 
 @pytest.mark.parametrize(
@@ -18,7 +18,7 @@ from foundation_lab.analytics.run_metrics.load import Load, cannot_have_settled
     ],
 )
 def test_busiest_resource_decides_how_many_requests_a_run_needs(utilisation, finished, is_short):
-    assert cannot_have_settled(Load(utilisation, {}), finished) == is_short
+    assert cannot_have_settled(MeanLoad(utilisation, {}), finished) == is_short
 
 
 @pytest.mark.parametrize(

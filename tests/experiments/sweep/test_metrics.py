@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 
 from foundation_lab.analytics.run_metrics.metrics import (
-    Metric,
+    RunMetric,
     metric_named,
     metrics_of_other_kinds,
     usual_metrics,
@@ -36,19 +36,19 @@ OF_SIMULATION = Outcome(
 @pytest.mark.parametrize(
     ("outcome", "expected"),
     [
-        (OF_FUNCTION, Metric("mean", "mean", "mean")),
-        (OF_FUNCTION, Metric("hit_share", "share", "hit_share")),
-        (OF_FUNCTION, Metric("big_share", "mean", "big_share")),
-        (OF_FUNCTION, Metric("ok", "flag", "ok")),
-        (OF_FUNCTION, Metric("wait.p05", "percentile", "wait", 0.05)),
-        (OF_FUNCTION, Metric("p999", "percentile", "value", 0.999)),
-        (OF_SIMULATION, Metric("success", "share", "success")),
-        (OF_SIMULATION, Metric("web.mean", "mean", "web.mean", is_latency=True)),
-        (OF_SIMULATION, Metric("p50", "percentile", "latency", 0.5, is_latency=True)),
-        (OF_SIMULATION, Metric("web.p90", "percentile", "web.latency", 0.9, is_latency=True)),
-        (OF_SIMULATION, Metric("retry.backoff", "events", "foundation.retry.backoff")),
-        (OF_SIMULATION, Metric("shop.sold", "events", "shop.sold")),
-        (Outcome("failed"), Metric("any", "mean", "any")),
+        (OF_FUNCTION, RunMetric("mean", "mean", "mean")),
+        (OF_FUNCTION, RunMetric("hit_share", "share", "hit_share")),
+        (OF_FUNCTION, RunMetric("big_share", "mean", "big_share")),
+        (OF_FUNCTION, RunMetric("ok", "flag", "ok")),
+        (OF_FUNCTION, RunMetric("wait.p05", "percentile", "wait", 0.05)),
+        (OF_FUNCTION, RunMetric("p999", "percentile", "value", 0.999)),
+        (OF_SIMULATION, RunMetric("success", "share", "success")),
+        (OF_SIMULATION, RunMetric("web.mean", "mean", "web.mean", is_latency=True)),
+        (OF_SIMULATION, RunMetric("p50", "percentile", "latency", 0.5, is_latency=True)),
+        (OF_SIMULATION, RunMetric("web.p90", "percentile", "web.latency", 0.9, is_latency=True)),
+        (OF_SIMULATION, RunMetric("retry.backoff", "events", "foundation.retry.backoff")),
+        (OF_SIMULATION, RunMetric("shop.sold", "events", "shop.sold")),
+        (Outcome("failed"), RunMetric("any", "mean", "any")),
     ],
 )
 def test_name_and_values_decide_the_kind(outcome, expected):
@@ -69,13 +69,16 @@ def test_usual_metrics_are_the_numbers_or_else_the_events():
 
 
 def test_absent_event_counts_as_zero_unless_the_run_failed():
-    sold, outcomes = Metric("sold", "events", "shop.sold"), [OF_SIMULATION, Outcome(), Outcome("x")]
+    sold, outcomes = (
+        RunMetric("sold", "events", "shop.sold"),
+        [OF_SIMULATION, Outcome(), Outcome("x")],
+    )
     assert (sold.values(outcomes), sold.missing(outcomes)) == ([2, 0], 0)
-    assert Metric("success", "share", "success").missing(outcomes) == 1
+    assert RunMetric("success", "share", "success").missing(outcomes) == 1
 
 
 def test_percentile_of_a_run_is_its_exact_figure_if_it_has_one():
-    p50 = Metric("p50", "percentile", "value", 0.5)
+    p50 = RunMetric("p50", "percentile", "value", 0.5)
     assert p50.value(OF_FUNCTION) == pytest.approx(500, rel=0.01)
     assert p50.value(Outcome(figures={"p50": 7}, samples=OF_FUNCTION.samples)) == 7
 
@@ -92,7 +95,7 @@ def test_percentile_of_a_run_is_its_exact_figure_if_it_has_one():
     ],
 )
 def test_text_has_unit_and_sign(kind, is_latency, value, expected):
-    metric = Metric("x", kind, "x", is_latency=is_latency)
+    metric = RunMetric("x", kind, "x", is_latency=is_latency)
     assert (metric.text(value), metric.text(value, signed=True)) == expected
 
 
@@ -124,7 +127,7 @@ def test_latency_needs_enough_successes_of_its_own_client():
 
 @pytest.mark.parametrize(("confidence", "z"), [(0.8, 1.2816), (0.99, 2.5758)])
 def test_interval_of_a_flag_has_the_given_confidence(confidence, z):
-    interval = Metric("ok", "flag", "ok").estimate([OF_FUNCTION] * 5, confidence)
+    interval = RunMetric("ok", "flag", "ok").estimate([OF_FUNCTION] * 5, confidence)
     assert interval.low == pytest.approx(5 / (5 + z**2), rel=0.001)  # Wilson's, without a miss
 
 

@@ -3,27 +3,29 @@
 import polars as pl
 import pytest
 
-from foundation_lab.formats.agents.conventions import Part, Usage
+from foundation_lab.formats.agents.conventions import SpanRole, Usage
 from foundation_lab.formats.agents.reparenting import reparent
-from foundation_lab.formats.agents.trees import Node
+from foundation_lab.formats.agents.trees import SpanNode
 
 API = '{"url.full":"https://llm.test/v1/chat/completions"}'
 POST = '{"http.method":"POST"}'
 
 
 def span(start, end, outcome="ok", kind="client", part=None):
-    return Node(0, "trace", None, "app", kind, outcome, round(start * 1e6), round(end * 1e6), part)
+    return SpanNode(
+        0, "trace", None, "app", kind, outcome, round(start * 1e6), round(end * 1e6), part
+    )
 
 
 def model(start=0, end=100, *, name="small", tracer="first", tokens=(), outcome="ok"):
     return span(
-        start, end, outcome, part=Part("model", name, usage=Usage(*tokens), tracer=(tracer,))
+        start, end, outcome, part=SpanRole("model", name, usage=Usage(*tokens), tracer=(tracer,))
     )
 
 
 def adopt(*spans, attributes=API):
     """Make some spans the children of one agent, and look for strays among them."""
-    agent = span(-1000, 1000, kind="internal", part=Part("agent", "clerk"))
+    agent = span(-1000, 1000, kind="internal", part=SpanRole("agent", "clerk"))
     return reparent([agent, *(each.move_to(agent) for each in spans)], pl.Series([attributes]))
 
 

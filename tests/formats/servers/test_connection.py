@@ -12,8 +12,8 @@ import pytest
 from foundation_lab import formats
 from foundation_lab.errors import InvalidFile
 from foundation_lab.formats.servers import cache, connection
-from foundation_lab.formats.servers.connection import Connection, RequestFailed, TooMuch
-from foundation_lab.formats.servers.period import Period, now
+from foundation_lab.formats.servers.connection import RequestFailed, ServerApi, TooMuch
+from foundation_lab.formats.servers.period import QueryPeriod, now
 from tests.formats.servers.programs import free_addresses, front
 
 TOKEN = "s3cret-t0ken"
@@ -27,7 +27,7 @@ def pauses(monkeypatch):
 
 
 def get(url, **options):
-    with Connection(url) as server:
+    with ServerApi(url) as server:
         return server.get("api/x", int, **options)
 
 
@@ -180,7 +180,7 @@ def test_only_settled_answers_are_kept_and_only_for_the_same_headers(monkeypatch
 
 
 def test_cache_removes_its_old_answers_and_nothing_else(tmp_path):
-    kept = cache.Cache()
+    kept = cache.AnswerCache()
     kept.put("old", b"1")
     (tmp_path / "cache" / "mine").touch()
     for file in (tmp_path / "cache").iterdir():
@@ -193,9 +193,12 @@ def test_cache_removes_its_old_answers_and_nothing_else(tmp_path):
 
 def test_period_has_a_length_or_a_start():
     noon = 1_772_452_800_000
-    assert Period.of("1h", None, "2026-03-02T13:00") == (noon, noon + 3_600_000)
-    assert Period.of(None, "2026-03-02T13:00+01:00", "2026-03-02T12:01") == (noon, noon + 60_000)
-    assert Period.of("1h", None, "2200-01-01").end <= now() * 1000
+    assert QueryPeriod.of("1h", None, "2026-03-02T13:00") == (noon, noon + 3_600_000)
+    assert QueryPeriod.of(None, "2026-03-02T13:00+01:00", "2026-03-02T12:01") == (
+        noon,
+        noon + 60_000,
+    )
+    assert QueryPeriod.of("1h", None, "2200-01-01").end <= now() * 1000
 
 
 @pytest.mark.parametrize(
@@ -211,4 +214,4 @@ def test_period_has_a_length_or_a_start():
 )
 def test_other_periods_are_refused(last, start):
     with pytest.raises(InvalidFile):
-        Period.of(last, start, None)
+        QueryPeriod.of(last, start, None)

@@ -5,7 +5,7 @@ import json
 import pytest
 
 from foundation_lab.formats.servers import prometheus
-from foundation_lab.formats.servers.connection import Connection
+from foundation_lab.formats.servers.connection import ServerApi
 from tests.formats.servers.programs import front
 
 SERIES = {"metric": {"job": "shop"}, "values": [[60, "1"], [120, "1"]]}
@@ -23,7 +23,7 @@ def problems(answer, status=200):
             return status, json.dumps(answer).encode()
         return 200, b'{"status": "success", "data": {"version": "3.5.0"}}'
 
-    with front(respond) as (url, _), Connection(url) as connection:
+    with front(respond) as (url, _), ServerApi(url) as connection:
         server = prometheus.Prometheus(connection)
         list(server.steps("up", 60_000, 120_000, 60_000))
     return server.problems

@@ -5,14 +5,14 @@ import math
 import numpy as np
 
 from foundation_lab.investigation.search.episodes import Episode
-from foundation_lab.investigation.search.signals import LATENCY, Series
-from foundation_lab.investigation.search.windows import Table
+from foundation_lab.investigation.search.signals import LATENCY, SignalSeries
+from foundation_lab.investigation.search.windows import SignalTable
 
 
 def series(means, signal=LATENCY, *, count=100, width=1.0, service="web", name=""):
     """Return windows whose observations lie in their first halves."""
     first, counts = width * np.arange(len(means)), np.full(len(means), float(count))
-    return Series(signal, service, name, first, first + width / 2, counts, counts * means)
+    return SignalSeries(signal, service, name, first, first + width / 2, counts, counts * means)
 
 
 def episode(signal=LATENCY, start=6000, length=180, factor=2.25, **fields):
@@ -23,6 +23,6 @@ def episode(signal=LATENCY, start=6000, length=180, factor=2.25, **fields):
 
 
 def table(*all_series, seconds=36_000):
-    made = Table(-10, seconds - 10)
+    made = SignalTable(-10, seconds - 10)
     made.series += all_series
     return made

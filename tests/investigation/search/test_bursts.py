@@ -4,7 +4,7 @@ import polars as pl
 import pytest
 
 from foundation_lab.investigation.search.incidents import find_changes
-from foundation_lab.investigation.search.windows import Table
+from foundation_lab.investigation.search.windows import SignalTable
 
 
 def test_a_burst_has_the_missing_requests_and_makes_its_gap_more_certain():
@@ -12,7 +12,7 @@ def test_a_burst_has_the_missing_requests_and_makes_its_gap_more_certain():
         times = sorted([each / 10 for each in (*range(500), *range(550, 1000))] + [55.01] * held)
         columns = {"service": "web", "route": "/", "outcome": "ok", "duration": 0.001}
         requests = pl.DataFrame({"time": times, **columns})
-        table = Table(0, 100)
+        table = SignalTable(0, 100)
         table.add_requests(requests.lazy(), requests)
         return find_changes(table)[0].lead
 

@@ -8,7 +8,7 @@ import math
 import numpy as np
 import pytest
 
-from foundation_lab.investigation.search.incidents import Change, Detector, unit_of
+from foundation_lab.investigation.search.incidents import Detector, EpisodeGroup, unit_of
 from foundation_lab.investigation.search.signals import (
     ERROR_METRIC,
     FAILURES,
@@ -194,16 +194,16 @@ def test_incidents_come_first_and_the_most_harmful_of_them():
     ],
 )
 def test_harm_is_counted_in_failed_requests(episodes, harm):
-    assert Change(0, 1, tuple(episodes)).harm == pytest.approx(harm)
+    assert EpisodeGroup(0, 1, tuple(episodes)).harm == pytest.approx(harm)
 
 
 def test_change_is_sure_from_one_and_a_half_times_chance():
-    assert [Change(0, 1, (), weight).is_sure for weight in (1.49, 1.5)] == [False, True]
+    assert [EpisodeGroup(0, 1, (), weight).is_sure for weight in (1.49, 1.5)] == [False, True]
 
 
 def test_only_passing_troubles_are_disturbances():
     every = ["incident", "recurring", "warm-up", "shift", "drift", "mix", "queue", "slight"]
-    assert [kind for kind in every if Change(0, 1, (), kind=kind).is_disturbance] == every[:3]
+    assert [kind for kind in every if EpisodeGroup(0, 1, (), kind=kind).is_disturbance] == every[:3]
 
 
 @pytest.mark.parametrize(
@@ -213,7 +213,7 @@ def test_lasting_change_is_at_the_start_if_most_series_of_its_signal_are(
     length, at_start, expected
 ):
     others = [episode(is_at_start=True)] * at_start + [episode(OWN_TIME, is_at_start=True)]
-    assert Change(0, 1, (episode(length=length), *others)).is_at_start is expected
+    assert EpisodeGroup(0, 1, (episode(length=length), *others)).is_at_start is expected
 
 
 @pytest.mark.parametrize(
@@ -287,7 +287,7 @@ def with_anomaly(anomaly, *episodes):
 
 def test_anomaly_that_no_change_covers_is_one_with_the_weight_of_its_score():
     anomaly = episode(service=None, score=15)
-    assert with_anomaly(anomaly) == [Change(6_000, 6_180, (anomaly,), 3)]
+    assert with_anomaly(anomaly) == [EpisodeGroup(6_000, 6_180, (anomaly,), 3)]
     assert [each.lead for each in with_anomaly(anomaly, episode())] == [episode()]
 
 

@@ -5,14 +5,14 @@ from dataclasses import replace
 import pytest
 
 from foundation_lab.investigation.search import signals
-from foundation_lab.investigation.search.incidents import Change
+from foundation_lab.investigation.search.incidents import EpisodeGroup
 from foundation_lab.investigation.search.spikes import is_usual_spike, rank_incidents
 from foundation_lab.investigation.timeline import describe_slowest_route, number_findings
 from tests.investigation.search.made import episode, table
 
 
 def incident(length, signal=signals.LATENCY, **fields):
-    return Change(0, length, (episode(signal, 0, length, **fields),))
+    return EpisodeGroup(0, length, (episode(signal, 0, length, **fields),))
 
 
 @pytest.mark.parametrize(
@@ -43,7 +43,7 @@ def test_periods_of_very_different_size_are_not_one_finding():
 
 
 def test_slowdown_that_the_percentiles_hide_names_its_route():
-    made = Change(0, 9, (episode(factor=2), episode(name="/pay", factor=4)))
+    made = EpisodeGroup(0, 9, (episode(factor=2), episode(name="/pay", factor=4)))
     assert describe_slowest_route(made) == "requests for /pay took 4.0 times as long"
 
 
@@ -79,7 +79,7 @@ def test_one_finding_spans_ten_times_the_length_and_four_times_the_size(first, o
 
 def test_the_route_with_the_most_delay_is_named():
     routes = episode(name="/a", factor=4), episode(name="/b", factor=9, observations=10)
-    assert "/a" in describe_slowest_route(Change(0, 9, routes))
+    assert "/a" in describe_slowest_route(EpisodeGroup(0, 9, routes))
     assert "usual for their routes" in describe_slowest_route(incident(9))
 
 

@@ -8,7 +8,7 @@ import pytest
 
 from foundation_lab.investigation.period import Period
 from foundation_lab.investigation.search import signals
-from foundation_lab.investigation.search.windows import WINDOWS, Table
+from foundation_lab.investigation.search.windows import WINDOWS, SignalTable
 from tests.investigation.search.made import series, table
 
 START = 100
@@ -16,7 +16,7 @@ START = 100
 
 @pytest.fixture
 def made():
-    return Table(START, START + WINDOWS)
+    return SignalTable(START, START + WINDOWS)
 
 
 def windows(made, signal, name="", service="web"):
@@ -117,7 +117,7 @@ def test_observations_outside_count_for_the_nearest_window(made):
 
 
 def test_wider_windows_hold_more_observations():
-    wide = Table(START, START + 2 * WINDOWS)
+    wide = SignalTable(START, START + 2 * WINDOWS)
     wide.add_arrivals(signals.SILENCE, frame("time", (0,), (1,), (2,)).lazy())
     assert wide.series[0].counts.tolist() == [2, 1]
 
@@ -163,5 +163,5 @@ def test_services_without_series_count_among_the_causes():
 
 
 def test_windows_divide_the_recording_and_last_for_a_second_if_it_is_an_instant():
-    assert Table(5, 5 + 2 * WINDOWS).width == 2
-    assert Table(5, 5).width == 1
+    assert SignalTable(5, 5 + 2 * WINDOWS).width == 2
+    assert SignalTable(5, 5).width == 1

@@ -8,7 +8,7 @@ from foundation_lab.learning.limits.instances import Instances
 from foundation_lab.learning.limits.sampled_waits import explain_delays, has_delays
 from foundation_lab.learning.limits.sampling import count_siblings, mean_waits
 from foundation_lab.learning.limits.visits import Visits
-from foundation_lab.learning.limits.workers import Workers
+from foundation_lab.learning.limits.workers import InferredWorkers
 from tests.learning.by_hand import MS, request, traces
 
 
@@ -38,7 +38,7 @@ def test_waits_behind_other_requests_are_moved_before_the_spans():
     requests = pairs(20)
     requests[2].sent -= 9 * MS  # less than a tenth of the time of service
     found = explain_delays(instances(requests), 1)
-    assert found.workers == Workers(1, 1, "estimated")
+    assert found.workers == InferredWorkers(1, 1, "estimated")
     assert [found.begins[each] / MS for each in requests[:4]] == [1000, 1100, 2000, 2100]
     assert [found.arrivals[each] / MS for each in requests[:4]] == [1000, 1010, 2000, 2010]
 
@@ -65,7 +65,9 @@ def test_delays_without_other_requests_are_no_queue():
 def test_spans_that_overlap_by_more_than_the_noise_need_more_workers(overlap, least):
     requests = pairs(20)
     requests[0].end = requests[0].received = (1100 + overlap) * MS
-    assert explain_delays(instances(requests), 1).workers == Workers(least, least, "estimated")
+    assert explain_delays(instances(requests), 1).workers == InferredWorkers(
+        least, least, "estimated"
+    )
 
 
 @pytest.mark.parametrize(("processes", "number"), [(None, 20), (1, 20), (2, 2), (3, 3)])

@@ -8,7 +8,7 @@ import pytest
 from foundation_lab.learning.limits import sampling
 from foundation_lab.learning.limits.instances import find_instances
 from foundation_lab.learning.limits.visits import Visits
-from foundation_lab.learning.limits.workers import Workers
+from foundation_lab.learning.limits.workers import InferredWorkers
 from tests.learning.by_hand import MS, random_queue, request, snapshot, traces
 
 
@@ -137,7 +137,7 @@ def test_waits_are_taken_out_of_a_sample_of_a_busy_queue():
     before = snapshot(requests)
     found = sampled_queueing(requests, 0.2, starts(requests))
     own = [(each.end - found.begins[each]) / MS for each in requests]
-    assert found.workers == Workers(2, 2, "estimated")
+    assert found.workers == InferredWorkers(2, 2, "estimated")
     assert np.mean([(each.end - each.start) / MS for each in requests]) > 160
     assert np.mean(own) == pytest.approx(100, rel=0.1)
     assert all(each.start <= found.begins[each] <= each.end for each in requests)
@@ -158,7 +158,9 @@ def test_sample_without_waits_keeps_its_times():
     "requests", [evenly(149, 100, 89), evenly(10, 0.001, 1000), evenly(200, 100, 0)]
 )
 def test_small_sample_shows_no_limit(requests):
-    assert sampled_queueing(requests, 0.1, starts(requests)).workers == Workers(None, 1, "unknown")
+    assert sampled_queueing(requests, 0.1, starts(requests)).workers == InferredWorkers(
+        None, 1, "unknown"
+    )
 
 
 def test_sampled_replicas_have_the_workers_that_they_show_together():

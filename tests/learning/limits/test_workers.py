@@ -7,7 +7,7 @@ from scipy.stats import norm
 from foundation_lab.learning.limits import workers as module
 from foundation_lab.learning.limits.instances import find_instances
 from foundation_lab.learning.limits.visits import Visits, _best_likelihood, _neighbours, maximise
-from foundation_lab.learning.limits.workers import Workers, unknown_queueing
+from foundation_lab.learning.limits.workers import InferredWorkers, unknown_queueing
 from tests.learning.by_hand import (
     MS,
     random_queue,
@@ -64,7 +64,7 @@ def test_waits_within_spans_give_the_workers_and_each_begin(workers):
     requests = with_waits(rows)
     before = snapshot(requests)
     found = queueing_of(requests)
-    assert found.workers == Workers(workers, workers, "observed")
+    assert found.workers == InferredWorkers(workers, workers, "observed")
     assert [found.begins[each] / MS for each in requests] == pytest.approx([r[1] for r in rows])
     assert (found.arrivals, snapshot(requests)) == ({}, before)
 
@@ -72,10 +72,10 @@ def test_waits_within_spans_give_the_workers_and_each_begin(workers):
 @pytest.mark.parametrize(
     ("evidence", "workers"),
     [
-        (3.4, Workers(None, 1, "unknown")),
-        (3.5, Workers(2, 1, "estimated")),
-        (7.9, Workers(2, 1, "estimated")),
-        (8, Workers(2, 2, "observed")),
+        (3.4, InferredWorkers(None, 1, "unknown")),
+        (3.5, InferredWorkers(2, 1, "estimated")),
+        (7.9, InferredWorkers(2, 1, "estimated")),
+        (8, InferredWorkers(2, 2, "observed")),
     ],
 )
 def test_basis_follows_the_likelihood_ratio_against_no_queue(evidence, workers, monkeypatch):
@@ -92,8 +92,8 @@ def test_request_that_gave_up_in_the_queue_begins_at_its_end():
 
 def test_service_without_a_queue_gets_no_limit():
     requests = [request(0, 10), request(1, 5), request(2, 4), request(3, 30)]
-    assert queueing_of(requests) == (Workers(None, 3, "unknown"), {}, {})
-    assert unknown_queueing(find_instances(requests)).workers == Workers(None, 1, "unknown")
+    assert queueing_of(requests) == (InferredWorkers(None, 3, "unknown"), {}, {})
+    assert unknown_queueing(find_instances(requests)).workers == InferredWorkers(None, 1, "unknown")
 
 
 @pytest.mark.parametrize(
@@ -104,19 +104,25 @@ def test_rejections_at_the_peak_show_workers_without_a_queue(when_full, when_idl
     times = [3] * when_full + [7] * when_idle
     rejected = [request(each, each, outcome="rejected") for each in times]
     found = queueing_of([request(0, 10), request(1, 5), *rejected]).workers
-    assert found == (Workers(2, 2, "observed", 0) if shows_a_limit else Workers(None, 2, "unknown"))
+    assert found == (
+        InferredWorkers(2, 2, "observed", 0)
+        if shows_a_limit
+        else InferredWorkers(None, 2, "unknown")
+    )
 
 
 def test_queue_limit_is_the_peak_without_the_workers():
     rejected = [request(10_000 * n + 50, 10_000 * n + 50, outcome="rejected") for n in range(8)]
     requests = traces(*with_waits(bursts(8, 5, 2)), *rejected)
-    assert queueing_of(requests).workers == Workers(2, 2, "observed", 3)
+    assert queueing_of(requests).workers == InferredWorkers(2, 2, "observed", 3)
 
 
 def test_request_that_passes_on_a_rejection_had_a_worker():
     passed_on = request(1, 5, "api.get", request(2, 2, "db.get"), outcome="rejected")
     assert queueing_of([request(0, 10), passed_on]).workers.least == 2
-    assert queueing_of([request(0, 1, outcome="rejected")]).workers == Workers(None, 1, "unknown")
+    assert queueing_of([request(0, 1, outcome="rejected")]).workers == InferredWorkers(
+        None, 1, "unknown"
+    )
 
 
 def instance(name, workers, first=0):
@@ -127,7 +133,7 @@ def instance(name, workers, first=0):
 def test_unequal_instances_become_one_server_and_each_keeps_its_waits():
     requests = traces(*instance("a", 2), *instance("b", 3, first=7))
     found = queueing_of(requests)
-    assert found.workers == Workers(5, 5, "observed")
+    assert found.workers == InferredWorkers(5, 5, "observed")
     assert [(each.end - found.begins[each]) / MS for each in requests] == [100] * 240
 
 
@@ -139,9 +145,9 @@ def test_instances_that_replace_each_other_are_not_summed():
 def test_replica_without_a_queue_has_the_workers_of_the_others():
     idle = [request(1, 2, instance="b"), request(300_000, 300_001, instance="b")]
     found = queueing_of(traces(*instance("a", 2), *idle))
-    assert found.workers == Workers(4, 4, "observed", replicas=2)
+    assert found.workers == InferredWorkers(4, 4, "observed", replicas=2)
     others = [request(0, 1, instance=name) for name in "abcd"]
-    assert queueing_of(others).workers == Workers(None, 4, "unknown", replicas=4)
+    assert queueing_of(others).workers == InferredWorkers(None, 4, "unknown", replicas=4)
 
 
 def test_requests_that_only_their_callers_saw_do_not_count_beside_real_spans():
@@ -155,7 +161,7 @@ def test_wait_before_a_span_is_found_whatever_the_clocks_say(skew):
     rows = random_queue(3, 0.6, 300)
     requests = behind_a_queue(rows, skew=skew, turnaround=1)
     found = queueing_of(requests)
-    assert found.workers == Workers(3, 3, "observed")
+    assert found.workers == InferredWorkers(3, 3, "observed")
     arrivals = [found.arrivals[each] / MS - 1000 - skew for each in requests]
     begins = [found.begins[each] / MS - 1000 - skew for each in requests]
     assert arrivals == pytest.approx([row[0] for row in rows], abs=1.01)
@@ -167,7 +173,7 @@ def test_limit_of_an_entry_is_an_estimate_with_waits_of_the_right_mean():
     requests = [request(begin, end) for _, begin, end in rows]
     found = queueing_of(requests)
     waits = [(found.begins[each] - found.arrivals[each]) / MS for each in requests]
-    assert found.workers == Workers(4, 4, "estimated")
+    assert found.workers == InferredWorkers(4, 4, "estimated")
     assert np.mean(waits) == pytest.approx(np.mean([b - a for a, b, _ in rows]), rel=0.1)
     assert (np.diff([found.arrivals[each] for each in requests]) >= 0).all()
 
@@ -184,7 +190,11 @@ def forked(utilisation):
 
 @pytest.mark.parametrize(
     ("utilisation", "workers"),
-    [(0.7, Workers(3, 3, "observed")), (0.1, Workers(3, 3, "estimated")), (0.005, None)],
+    [
+        (0.7, InferredWorkers(3, 3, "observed")),
+        (0.1, InferredWorkers(3, 3, "estimated")),
+        (0.005, None),
+    ],
 )
 def test_processes_that_serve_one_request_at_a_time_are_workers(utilisation, workers):
     found = queueing_of(forked(utilisation)).workers

@@ -3,12 +3,12 @@
 import numpy as np
 import pytest
 
-from foundation_lab.learning.limits.workers import Workers
+from foundation_lab.learning.limits.workers import InferredWorkers
 from foundation_lab.learning.load import bursts
 from foundation_lab.learning.load.bursts import Bursts, find_bursts
 from tests.learning.by_hand import MS, request, traces
 
-ONE = Workers(1, 1, "estimated")
+ONE = InferredWorkers(1, 1, "estimated")
 
 
 @pytest.fixture(autouse=True)
@@ -30,7 +30,7 @@ def test_bursts_are_those_of_the_service_with_the_longest_waits():
 
 @pytest.mark.parametrize(
     ("wait", "workers", "sample_rate"),
-    [(9, ONE, 0.5), (50, Workers(None, 1, "unknown"), 0.5), (50, ONE, 10 / 250_001)],
+    [(9, ONE, 0.5), (50, InferredWorkers(None, 1, "unknown"), 0.5), (50, ONE, 10 / 250_001)],
 )
 def test_bursts_need_waits_a_limit_and_a_moderate_load(wait, workers, sample_rate):
     assert find_bursts({"db": waiting(wait)}, {"db": workers}, 10, sample_rate) is None

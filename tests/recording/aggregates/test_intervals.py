@@ -7,7 +7,7 @@ import pytest
 from scipy import stats
 
 from foundation_lab.recording.aggregates import intervals
-from foundation_lab.recording.aggregates.intervals import Interval
+from foundation_lab.recording.aggregates.intervals import IntervalEstimate
 from foundation_lab.recording.aggregates.sketch import Sample
 
 BUCKET = 1 / 64
@@ -25,11 +25,11 @@ def test_mean_has_students_interval_and_test(values, confidence):
 @pytest.mark.parametrize(
     ("values", "expected"),
     [
-        ([], Interval()),
-        ([3.0], Interval(3.0)),
-        ([1.0, math.inf], Interval(math.inf)),
-        ([0.1] * 3, Interval(0.1, 0.1, 0.1, 0.0)),
-        ([0.0] * 3, Interval(0.0, 0.0, 0.0, 1.0)),
+        ([], IntervalEstimate()),
+        ([3.0], IntervalEstimate(3.0)),
+        ([1.0, math.inf], IntervalEstimate(math.inf)),
+        ([0.1] * 3, IntervalEstimate(0.1, 0.1, 0.1, 0.0)),
+        ([0.0] * 3, IntervalEstimate(0.0, 0.0, 0.0, 1.0)),
     ],
 )
 def test_mean_without_a_spread(values, expected):
@@ -54,7 +54,7 @@ def test_rate_of_runs_that_differ_has_the_interval_of_their_shares():
 
 def test_rate_pools_the_counts():
     assert intervals.rate([1.0, 0.0], [10, 90], 0.9).estimate == pytest.approx(0.1)
-    assert intervals.rate([0.5], [10], 0.9) == Interval(0.5)
+    assert intervals.rate([0.5], [10], 0.9) == IntervalEstimate(0.5)
 
 
 @pytest.mark.parametrize(("hits", "count"), [(0, 7), (1, 7), (6, 7), (7, 7), (1, 1)])
@@ -78,8 +78,8 @@ def test_flag_difference_is_that_of_bonett_price_and_mcnemar(gains, losses, same
 
 
 def test_flags_of_fewer_than_two_runs_have_no_interval():
-    assert intervals.flag_difference([(True, False)], 0.95) == Interval(-1.0)
-    assert intervals.flag_difference([], 0.95) == intervals.wilson(0, 0, 0.95) == Interval()
+    assert intervals.flag_difference([(True, False)], 0.95) == IntervalEstimate(-1.0)
+    assert intervals.flag_difference([], 0.95) == intervals.wilson(0, 0, 0.95) == IntervalEstimate()
 
 
 @pytest.mark.parametrize(
@@ -148,4 +148,4 @@ def test_percentile_needs_two_runs_and_five_values_on_each_side(sizes, q, has_in
 
 def test_percentile_of_no_values_is_missing():
     empty = Sample.of(np.array([]))
-    assert intervals.percentile([empty], 0.5, 0.95) == Interval()
+    assert intervals.percentile([empty], 0.5, 0.95) == IntervalEstimate()

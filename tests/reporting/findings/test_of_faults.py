@@ -15,7 +15,7 @@ from foundation_lab.errors import BackendError
 from foundation_lab.recording.manifest.schema import Defect
 from foundation_lab.reporting.findings.evidence import Evidence
 from foundation_lab.reporting.findings.opening import answer, reasons
-from foundation_lab.reporting.run_report.request import Medium, Request
+from foundation_lab.reporting.run_report.request import Medium, ReportRequest
 from foundation_lab.reporting.run_report.verdicts import opening
 from tests.reporting.pages import printed, read_table, render, sheets
 from tests.verdicts.case import words
@@ -115,7 +115,7 @@ def test_defects_and_a_standstill_open_the_answer_and_overdue_work_is_no_success
 
 def test_a_cell_gives_no_good_news_on_a_fault_that_it_has_not_measured():
     def tone_of(run):
-        (section,) = opening(Request(Evidence(run, may_call_function=False), Medium.CELL))
+        (section,) = opening(ReportRequest(Evidence(run, may_call_function=False), Medium.CELL))
         return section.tone
 
     assert tone_of(run_of(fl.Latency(delay=0.001, **WINDOW))) == "neutral"

@@ -12,9 +12,9 @@ from foundation_lab.analytics.waterfalls.requests import (
     examples,
 )
 from foundation_lab.recording.calls.roles import kinds_with_role, leaf_kinds
-from foundation_lab.reporting.views.examples import Ranking
-from foundation_lab.reporting.views.windows import Windows
-from foundation_lab.units.clock import Clock
+from foundation_lab.reporting.views.examples import ExampleRanking
+from foundation_lab.reporting.views.windows import ViewWindows
+from foundation_lab.units.clock import WallClock
 from tests.learning.random_systems import imported
 from tests.reporting.views.recordings import burst, call
 
@@ -24,7 +24,9 @@ def picked(rows, most):
     frame = pl.DataFrame(rows, schema=["time", "duration", "error"], orient="row")
     frame = frame.with_columns(pl.col("time") + pl.col("duration").fill_null(0))
     outcome = pl.when(pl.col("error") == "").then(pl.lit("ok")).otherwise(pl.lit("error"))
-    ranking = Ranking(frame.with_columns(outcome=outcome), Windows((0, 9), Clock(), 9))
+    ranking = ExampleRanking(
+        frame.with_columns(outcome=outcome), ViewWindows((0, 9), WallClock(), 9)
+    )
     return frame["duration"][ranking.of_all()[:most]].to_list()
 
 

@@ -18,7 +18,7 @@ from foundation_lab.analytics.waterfalls.wording import Narrator
 from foundation_lab.charts.page.graphic import output_bytes
 from foundation_lab.reporting.findings.evidence import Evidence
 from foundation_lab.reporting.views.latencies import explorer_in_report
-from foundation_lab.reporting.views.listing import Entry, listing
+from foundation_lab.reporting.views.listing import ListEntry, listing
 from tests.reporting.worlds import incident
 
 
@@ -32,7 +32,7 @@ def traced():
     columns = ["trace", "service", "span", "parent", "start", "duration_ms"]
     run = formats.read_calls(pl.DataFrame(rows, columns, orient="row"))
     examples = examples_of(run, analytics.requests(run.calls))
-    return run, [Entry(None, each.trace(), None, row) for row, each in enumerate(examples)]
+    return run, [ListEntry(None, each.trace(), None, row) for row, each in enumerate(examples)]
 
 
 def calls_held(traced, room, needed=200):

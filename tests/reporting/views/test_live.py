@@ -7,7 +7,7 @@ import numpy as np
 import pytest
 
 from foundation_lab import Backend, Simulation, request
-from foundation_lab.reporting.views.live import Line, LiveFigure
+from foundation_lab.reporting.views.live import LiveCurve, LiveFigure
 from foundation_lab.telemetry.events import coordination
 from tests.reporting.pages import Page
 from tests.reporting.views.reading import text_of
@@ -79,7 +79,7 @@ def test_text_has_a_block_for_the_peak_of_every_four_windows(figure):
 
 
 def test_line_of_zeros_has_no_height():
-    assert Line("a", "ok", np.array([0, np.nan]), "").shares.tolist() == [0, 0]
+    assert LiveCurve("a", "ok", np.array([0, np.nan]), "").shares.tolist() == [0, 0]
 
 
 @pytest.mark.parametrize("with_requests", [False, True])

@@ -10,9 +10,9 @@ from foundation_lab.charts.drawing.chart import Caption
 from foundation_lab.charts.palette import BLUE
 from foundation_lab.reporting import views
 from foundation_lab.reporting.views import services as playback
-from foundation_lab.reporting.views.activity import Activity, Service, Traffic
-from foundation_lab.reporting.views.windows import Windows
-from foundation_lab.units.clock import Clock
+from foundation_lab.reporting.views.activity import Activity, ServiceActivity, WindowCalls
+from foundation_lab.reporting.views.windows import ViewWindows
+from foundation_lab.units.clock import WallClock
 from tests.reporting.views.reading import of_class, parsed, text_of
 from tests.reporting.views.recordings import burst, with_faults
 
@@ -24,12 +24,12 @@ def levels(values):
 
 
 def traffic(rate=10, errors=0, held=0):
-    return Traffic(levels(rate), levels(rate), levels(rate) * levels(errors), levels(held))
+    return WindowCalls(levels(rate), levels(rate), levels(rate) * levels(errors), levels(held))
 
 
 def service(name="db", busy=0, waiting=0, capacity=0, *, kind="server", states=(), **calls):
     amounts = map(levels, (busy, waiting, capacity))
-    return Service(name, kind, traffic(**calls), *amounts, list(states))
+    return ServiceActivity(name, kind, traffic(**calls), *amounts, list(states))
 
 
 @pytest.fixture
@@ -171,7 +171,7 @@ def test_map_places_callers_first_and_fits_the_picture(play):
 
 
 def strips(of):
-    windows = Windows((0, 20), Clock(), 20)
+    windows = ViewWindows((0, 20), WallClock(), 20)
     return [strip.panel for strip in playback._strips(of, Caption("db", colour=BLUE), windows)]
 
 

@@ -13,17 +13,17 @@ from foundation_lab import Backend, Simulation, analytics, formats, lab, request
 from foundation_lab.analytics.waterfalls.requests import examples
 from foundation_lab.reporting import views
 from foundation_lab.reporting.views.activity import activity
-from foundation_lab.reporting.views.examples import Ranking, windows_of
+from foundation_lab.reporting.views.examples import ExampleRanking, windows_of
 from foundation_lab.reporting.views.services import BOX, arrange
-from foundation_lab.reporting.views.windows import Windows
-from foundation_lab.units.clock import Clock
+from foundation_lab.reporting.views.windows import ViewWindows
+from foundation_lab.units.clock import WallClock
 from tests.reporting.pages import ATTACK, Page, render
 from tests.reporting.views.recordings import burst
 from tests.reporting.worlds import incident, thirty_services
 
 
 def levels(recording, most=20):
-    found = activity(recording, recording.calls, Windows(recording.horizon, Clock(), most))
+    found = activity(recording, recording.calls, ViewWindows(recording.horizon, WallClock(), most))
     return {each.name: each for each in found.services}
 
 
@@ -107,7 +107,7 @@ def test_examples_include_the_slowest_request_of_each_window():
     requests, windows = analytics.requests(incident().calls), windows_of(incident())
     longest = [
         rows.select("duration", window=windows.of(rows["start"])).group_by("window").max().rows()
-        for rows in (requests, requests[Ranking(requests, windows).of_all()[:100]])
+        for rows in (requests, requests[ExampleRanking(requests, windows).of_all()[:100]])
     ]
     assert sorted(longest[0]) == sorted(longest[1])
 

@@ -7,8 +7,8 @@ from foundation_lab.charts.drawing.chart import RunTime
 from foundation_lab.charts.drawing.scales import round_step, tick_format
 from foundation_lab.charts.page.rulers import time_ticks
 from foundation_lab.charts.svg.elements import safe
-from foundation_lab.reporting.views.windows import Windows, settled
-from foundation_lab.units.clock import Clock
+from foundation_lab.reporting.views.windows import ViewWindows, settled
+from foundation_lab.units.clock import WallClock
 
 DAY = 86_400
 
@@ -29,14 +29,14 @@ def labels(horizon, clock):
     ],
 )
 def test_windows_have_a_round_width_and_the_last_takes_a_short_remainder(horizon, most, edges):
-    assert Windows(horizon, Clock(), most).edges == pytest.approx(edges)
+    assert ViewWindows(horizon, WallClock(), most).edges == pytest.approx(edges)
 
 
 def test_times_have_a_window_and_a_position():
-    windows = Windows((10, 18), Clock(), 4)
+    windows = ViewWindows((10, 18), WallClock(), 4)
     assert windows.of([0, 11.9, 12, 17, 18, 99]).tolist() == [0, 0, 1, 3, 3, 3]
     assert windows.scale.share(12) == 0.25
-    assert Windows((0, 120), Clock()).count == 120
+    assert ViewWindows((0, 120), WallClock()).count == 120
 
 
 def test_round_steps_divide_minutes_hours_and_days():
@@ -62,17 +62,17 @@ def test_round_steps_divide_minutes_hours_and_days():
     ],
 )
 def test_labels_stand_at_round_times(horizon, start, expected):
-    clock = Clock.of(start and f"2026-03-02T{start}Z", horizon[1])
+    clock = WallClock.of(start and f"2026-03-02T{start}Z", horizon[1])
     assert labels(horizon, clock) == expected
 
 
 @pytest.mark.parametrize(("span", "second"), [(3599, 25), (3600, 27.8), (6000, 16.7)])
 def test_long_axis_without_a_wall_clock_has_round_numbers_of_seconds(span, second):
-    assert [*labels((0, span), Clock()).values()][1] == second
+    assert [*labels((0, span), WallClock()).values()][1] == second
 
 
 def test_labels_of_the_wall_clock_keep_fractions_of_a_second():
-    assert len(labels((0, 1), Clock.of("2026-03-02T09:00:00Z", 1))) == 6
+    assert len(labels((0, 1), WallClock.of("2026-03-02T09:00:00Z", 1))) == 6
 
 
 @pytest.mark.parametrize(
@@ -100,6 +100,6 @@ def test_only_float_errors_are_rounded_away():
 
 
 def test_axis_has_round_times_of_the_wall_clock():
-    clock = Clock.of("2026-03-02T09:00:40Z", 240)
+    clock = WallClock.of("2026-03-02T09:00:40Z", 240)
     assert [*labels((0, 240), clock)] == ["09:01", "09:02", "09:03", "09:04"]
     assert [*labels((0, 3 * DAY), clock)] == ["Mar 03", "Mar 04", "Mar 05"]

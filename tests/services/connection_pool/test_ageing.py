@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from foundation_lab.services import ConnectionManager
-from foundation_lab.services.connection_pool.connection import Link, retire_at
+from foundation_lab.services.connection_pool.connection import PhysicalLink, retire_at
 from foundation_lab.services.connection_pool.maintenance import idle_beyond, next_round
 from foundation_lab.simulation.engine import Simulation
 from tests.services.connection_pool.pools import at, checks, evictions, told, use
@@ -42,7 +42,9 @@ def test_variance_shortens_the_lifetime_of_a_connection(
 def test_least_recently_used_idle_connections_are_closed_first(
     number: int, closed: list[str]
 ) -> None:
-    idle = [Link(name, 0.0, 0.0, used) for name, used in (("a", 1.0), ("b", 2.0), ("c", 3.0))]
+    idle = [
+        PhysicalLink(name, 0.0, 0.0, used) for name, used in (("a", 1.0), ("b", 2.0), ("c", 3.0))
+    ]
     found = idle_beyond(idle, number, now=10.0, idle_timeout=7.0)  # c: exactly 7 s
     assert [link.name for link in found] == closed
 

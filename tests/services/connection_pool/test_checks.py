@@ -9,7 +9,7 @@ import pytest
 from foundation_lab.distributions.distribution import constant
 from foundation_lab.errors import ConnectionLost
 from foundation_lab.services import ConnectionManager
-from foundation_lab.services.connection_pool.connection import Link, outdated
+from foundation_lab.services.connection_pool.connection import PhysicalLink, outdated
 from foundation_lab.services.connection_pool.options import LinkCheck
 from foundation_lab.simulation.engine import Simulation
 from tests.services.connection_pool.pools import at, checks, evictions, told, use
@@ -43,7 +43,7 @@ HIKARI: dict[str, Any] = {
 def test_validation_depends_on_the_bypass_time_and_previous_use(
     *, bypass: float | None, fresh: bool, now: float, due: bool
 ) -> None:
-    link = Link("db-1", started=0.0, born=1.0, used=1.0, fresh=fresh)
+    link = PhysicalLink("db-1", started=0.0, born=1.0, used=1.0, fresh=fresh)
     assert LinkCheck(constant(0), 5.0, bypass).due(link, now) is due
 
 
@@ -60,7 +60,7 @@ def test_validation_depends_on_the_bypass_time_and_previous_use(
 def test_validation_fails_if_the_connection_is_dead_or_too_slow(
     *, seconds: float, dead: bool, silent: bool, took: float, passed: bool
 ) -> None:
-    link = Link("db-1", started=0.0, born=0.0, used=0.0, dead=dead, silent=silent)
+    link = PhysicalLink("db-1", started=0.0, born=0.0, used=0.0, dead=dead, silent=silent)
     check = LinkCheck(constant(seconds), 5.0, None)
     stream = Simulation(seed=1).stream("test")
     assert check.takes(link, stream) == took
@@ -68,7 +68,7 @@ def test_validation_fails_if_the_connection_is_dead_or_too_slow(
 
 
 def test_connections_older_than_a_dead_one_are_outdated() -> None:
-    link = Link("db-1", started=3.0, born=4.0, used=4.0)
+    link = PhysicalLink("db-1", started=3.0, born=4.0, used=4.0)
     assert outdated(link, now=9, recycle=None, invalid_before=3.0) is None
     assert outdated(link, now=9, recycle=None, invalid_before=3.5) == "invalid"
     link.ending = "max_lifetime"

@@ -13,7 +13,7 @@ from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.work.custom_services import doubtful_utilisations, undeclared_services
 from foundation_lab.reporting import summarise
 from foundation_lab.reporting.views.activity import activity
-from foundation_lab.reporting.views.windows import Windows
+from foundation_lab.reporting.views.windows import ViewWindows
 from tests.captions import caption_of
 
 
@@ -626,6 +626,6 @@ def test_playback_shows_workers_and_waiting_jobs():
     sim = built(batches, [0, 1, 1, 1])
     sim.run(until=10)
     run = sim.recording
-    services = activity(run, run.calls, Windows(run.horizon, run.clock)).services
+    services = activity(run, run.calls, ViewWindows(run.horizon, run.clock)).services
     (own,) = (each for each in services if each.name == "it")
     assert (own.busy.max(), own.waiting.max(), own.capacity.max()) == pytest.approx((1, 3, 1))

@@ -27,10 +27,10 @@ from tests.sizes import examples
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from foundation_lab.services.rate_limiter.limits import Limit
+    from foundation_lab.services.rate_limiter.limits import KeyLimit
     from foundation_lab.simulation.kernel.process import Process
 
-KINDS: dict[str, Callable[[], Limit]] = {
+KINDS: dict[str, Callable[[], KeyLimit]] = {
     "token_bucket": lambda: TokenBucket(rate=2, capacity=4),
     "leaky_bucket": lambda: LeakyBucket(limit=4, period=2),
     "fixed_window": lambda: FixedWindow(limit=4, window=2),
@@ -40,7 +40,7 @@ KINDS: dict[str, Callable[[], Limit]] = {
 }
 
 
-def admitted(limit: Limit, times: list[float]) -> list[float]:
+def admitted(limit: KeyLimit, times: list[float]) -> list[float]:
     """Request one permit at each time; return the times at which it was granted."""
     granted = []
     for time in times:
@@ -100,7 +100,7 @@ def test_fixed_window_grants_twice_its_limit_around_a_boundary() -> None:
     ("limit", "most"), [(SlidingWindow(limit=5, window=1), 5), (SlidingCounter(5, 1), 5)]
 )
 def test_sliding_limits_grant_no_more_than_their_limit_around_a_boundary(
-    limit: Limit, most: int
+    limit: KeyLimit, most: int
 ) -> None:
     assert len(admitted(limit, [0.9] * 9 + [1.0] * 9)) == most
 
@@ -474,16 +474,16 @@ def test_reservations_wait_as_long_as_in_resilience4j(
 
 @pytest.mark.parametrize("kind", [FixedWindow, SlidingCounter])
 class TestClockThatIsSetBack:
-    def test_step_back_and_forth_gives_no_permits(self, kind: Callable[..., Limit]) -> None:
+    def test_step_back_and_forth_gives_no_permits(self, kind: Callable[..., KeyLimit]) -> None:
         assert admitted(kind(2, 3600), [3610, 3611, 3552, 3553, 3614]) == [3610, 3611]
 
     def test_corrected_clock_is_served_from_the_next_window(
-        self, kind: Callable[..., Limit]
+        self, kind: Callable[..., KeyLimit]
     ) -> None:
         assert admitted(kind(1, 10), [3600, 5, 10]) == [3600, 10]
 
     def test_no_window_exceeds_the_limit_and_waits_are_exact(
-        self, kind: Callable[..., Limit]
+        self, kind: Callable[..., KeyLimit]
     ) -> None:
         stream = Simulation(seed=1).stream("times")
         for _ in range(100):
@@ -494,7 +494,7 @@ class TestClockThatIsSetBack:
             assert not wait or not admitted(limit, [times[-1] + wait - 1e-6])
             assert admitted(limit, [times[-1] + wait])
 
-    def test_only_the_last_256_windows_are_kept(self, kind: Callable[..., Limit]) -> None:
+    def test_only_the_last_256_windows_are_kept(self, kind: Callable[..., KeyLimit]) -> None:
         limit = kind(1, 1)
         admitted(limit, list(range(0, 2 * 257, 2)))
         assert limit.wait_for(-1, 1) == 1

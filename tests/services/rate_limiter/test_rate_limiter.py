@@ -24,7 +24,7 @@ from tests.sizes import examples
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator
 
-    from foundation_lab.services.rate_limiter.limits import Limit
+    from foundation_lab.services.rate_limiter.limits import KeyLimit
 
 
 def asking(sim: Simulation, limiter: RateLimiter, times: list[float]) -> list[bool]:
@@ -220,7 +220,7 @@ def test_amount_that_can_never_be_granted_is_rejected(amount: float) -> None:
     ],
 )
 def test_invalid_limit_is_rejected_and_registers_no_component(
-    make: Callable[[], Limit], message: str
+    make: Callable[[], KeyLimit], message: str
 ) -> None:
     sim = Simulation(seed=14)
     with pytest.raises(ValueError, match=message):
@@ -252,7 +252,7 @@ limits = st.one_of(
     shares=st.lists(st.floats(0.01, 1), min_size=1, max_size=10),
 )
 def test_denied_request_is_granted_exactly_after_the_returned_wait(
-    limit: Limit, start: float, gaps: list[float], shares: list[float]
+    limit: KeyLimit, start: float, gaps: list[float], shares: list[float]
 ) -> None:
     now = start
     for gap, share in zip([0.0, *gaps], shares, strict=False):

@@ -12,8 +12,8 @@ from foundation_lab.services.replica_set.autoscaler import desired_replicas
 from foundation_lab.services.replica_set.scaling_rules import (
     SCALE_DOWN,
     SCALE_UP,
+    DesiredSize,
     ScalingHistory,
-    Verdict,
 )
 from foundation_lab.simulation.engine import Simulation
 
@@ -55,7 +55,7 @@ def test_desired_replicas_agree_with_kubernetes(
 # -- rules ---------------------------------------------------------------------------------------
 
 
-def judged(history: ScalingHistory, now: float, present: int, recommended: int) -> Verdict:
+def judged(history: ScalingHistory, now: float, present: int, recommended: int) -> DesiredSize:
     """Return the verdict and record the scaling that follows from it."""
     verdict = history.judge(now, present, recommended)
     if verdict.replicas != present:

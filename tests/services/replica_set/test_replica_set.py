@@ -10,7 +10,7 @@ from hypothesis import given, strategies as st
 
 from foundation_lab.errors import ServiceDown, ServiceError
 from foundation_lab.services import Backend, Health, LoadBalancer, ReplicaSet, outcome_of
-from foundation_lab.services.replica_set.replicas import Counts, next_step, share_of
+from foundation_lab.services.replica_set.replicas import ReplicaCounts, next_step, share_of
 from foundation_lab.simulation.engine import Simulation
 from tests.sizes import examples
 
@@ -285,18 +285,22 @@ def test_deploy_without_replicas_completes_at_once() -> None:
     ("desired", "old", "new", "limits", "step"),
     [
         # kubernetes, rolling_test.go: TestDeploymentController_reconcileNewReplicaSet
-        (10, Counts(10), Counts(), (0, 0), (0, 0)),
-        (10, Counts(10), Counts(), (2, 0), (2, 0)),
-        (10, Counts(5), Counts(), (0, 0), (5, 0)),
-        (10, Counts(10), Counts(2), (0, 2), (0, 4)),
+        (10, ReplicaCounts(10), ReplicaCounts(), (0, 0), (0, 0)),
+        (10, ReplicaCounts(10), ReplicaCounts(), (2, 0), (2, 0)),
+        (10, ReplicaCounts(5), ReplicaCounts(), (0, 0), (5, 0)),
+        (10, ReplicaCounts(10), ReplicaCounts(2), (0, 2), (0, 4)),
         # TestDeploymentController_reconcileOldReplicaSets
-        (10, Counts(10), Counts(), (0, 2), (0, 2)),
-        (10, Counts(8, 2), Counts(), (0, 0), (0, 0)),
-        (10, Counts(8, 2), Counts(), (0, 2), (0, 2)),
+        (10, ReplicaCounts(10), ReplicaCounts(), (0, 2), (0, 2)),
+        (10, ReplicaCounts(8, 2), ReplicaCounts(), (0, 0), (0, 0)),
+        (10, ReplicaCounts(8, 2), ReplicaCounts(), (0, 2), (0, 2)),
     ],
 )
 def test_deploy_steps_agree_with_kubernetes(
-    desired: int, old: Counts, new: Counts, limits: tuple[int, int], step: tuple[int, int]
+    desired: int,
+    old: ReplicaCounts,
+    new: ReplicaCounts,
+    limits: tuple[int, int],
+    step: tuple[int, int],
 ) -> None:
     surge, unavailable = limits
     found = next_step(desired, old, new, max_surge=surge, max_unavailable=unavailable)
@@ -312,24 +316,24 @@ def test_deploy_steps_agree_with_kubernetes(
 def test_deploy_steps_respect_the_limits_and_complete_the_deploy(
     desired: int, counts: list[int], surge: int, unavailable: int
 ) -> None:
-    old, new = Counts(*counts[:2]), Counts(*counts[2:])
+    old, new = ReplicaCounts(*counts[:2]), ReplicaCounts(*counts[2:])
     for _ in range(60):
         step = next_step(desired, old, new, max_surge=surge, max_unavailable=unavailable)
         assert 0 <= step.stop_old <= old.all
         assert 0 <= step.stop_new <= new.all
         ready = old.ready + new.ready
         stopped = min(step.stop_old, old.pending)
-        old = Counts(old.ready - (step.stop_old - stopped), old.pending - stopped)
+        old = ReplicaCounts(old.ready - (step.stop_old - stopped), old.pending - stopped)
         stopped = min(step.stop_new, new.pending)
-        new = Counts(new.ready - (step.stop_new - stopped), new.pending - stopped)
+        new = ReplicaCounts(new.ready - (step.stop_new - stopped), new.pending - stopped)
         assert old.ready + new.ready >= min(ready, desired - unavailable)
-        new = Counts(new.ready, new.pending + step.start)
+        new = ReplicaCounts(new.ready, new.pending + step.start)
         if step.start:
             assert old.all + new.all <= desired + surge
         if not any(step):
             if not new.pending:
                 break
-            new = Counts(new.all, 0)  # all new replicas become ready
+            new = ReplicaCounts(new.all, 0)  # all new replicas become ready
     if surge or unavailable:
         assert (old.all, new.all) == (0, desired)
 

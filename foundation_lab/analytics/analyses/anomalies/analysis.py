@@ -33,7 +33,7 @@ from foundation_lab.analytics.analyses.anomalies.stream_anomalies import (
     search_work,
 )
 from foundation_lab.analytics.analyses.anomalies.unusual_periods import Calls
-from foundation_lab.analytics.stats.decision import Outcome, is_large_change_of_share
+from foundation_lab.analytics.stats.decision import Conclusion, is_large_change_of_share
 from foundation_lab.analytics.stats.excursions import FEWEST_AFFECTED, LASTING
 from foundation_lab.analytics.streams.significance import is_far_less_work, mean_effect
 from foundation_lab.analytics.toolkit import (
@@ -80,7 +80,7 @@ _REGULAR: Final = 0.15
 """Anomalies count as periodic if most gaps between them are within this fraction of the median."""
 
 
-class Summary(NamedTuple):
+class RunAnomalies(NamedTuple):
     """The findings for each subject, and for `pools` of all subjects with the same kind of work.
 
     Pooling reveals incidents that are spread too thinly across many small streams. `seeds` is
@@ -98,7 +98,7 @@ class Summary(NamedTuple):
 class Tested(NamedTuple):
     """One subject of one variant, with its findings in each seed."""
 
-    variant: Variant[Summary]
+    variant: Variant[RunAnomalies]
     label: Label
     seeds: Sequence[Findings]
 
@@ -126,7 +126,7 @@ class Tested(NamedTuple):
         )
 
     @property
-    def summary(self) -> Summary:
+    def summary(self) -> RunAnomalies:
         """The summary of the variant's first run."""
         return self.variant.replicates[0]
 
@@ -135,14 +135,14 @@ class Tested(NamedTuple):
         return UNITS[metric] if metric in {ERROR_RATE, THROUGHPUT} else self.label.unit
 
 
-class Entry(NamedTuple):
+class SubjectAnomaly(NamedTuple):
     """An anomaly and its subject."""
 
     subject: Tested
     anomaly: Anomaly
 
 
-class Verdict(NamedTuple):
+class PooledFindings(NamedTuple):
     """The combined findings of a survey.
 
     Attributes:
@@ -160,8 +160,8 @@ class Verdict(NamedTuple):
     """
 
     subjects: Sequence[Tested]
-    entries: Sequence[Entry]
-    dismissed: Sequence[Entry]
+    entries: Sequence[SubjectAnomaly]
+    dismissed: Sequence[SubjectAnomaly]
     failing: Sequence[Tested]
     stuck: Sequence[Tested]
     drifting: Sequence[Tested]
@@ -172,11 +172,11 @@ class Verdict(NamedTuple):
     is_sweep: bool = False
 
     @property
-    def main(self) -> Entry | None:
+    def main(self) -> SubjectAnomaly | None:
         """The anomaly for the headline: usually the first row, or else an undecided backlog."""
         if self.entries:
             return _leading(self.entries)
-        backlogs = [each for each in self.dismissed if each.anomaly.outcome is Outcome.UNDECIDED]
+        backlogs = [each for each in self.dismissed if each.anomaly.outcome is Conclusion.UNDECIDED]
         return next(iter(backlogs), None)
 
     @property
@@ -193,15 +193,15 @@ class Verdict(NamedTuple):
         if not self.overloads or self.main is None:
             return bool(self.overloads)
         subject, anomaly = self.main
-        is_scrap = anomaly.outcome is not Outcome.FOUND or math.isnan(anomaly.start)
+        is_scrap = anomaly.outcome is not Conclusion.FOUND or math.isnan(anomaly.start)
         return is_scrap and anomaly.kind == RISE and subject.has_backlog
 
     @property
-    def outcome(self) -> Outcome:
+    def outcome(self) -> Conclusion:
         """The outcome of the whole result."""
         if self.main:
             return self.main.anomaly.outcome
-        return Outcome.of(is_significant=False, is_large=bool(self.stuck) or not self.has_data)
+        return Conclusion.of(is_significant=False, is_large=bool(self.stuck) or not self.has_data)
 
     @property
     def with_pools(self) -> list[Tested]:
@@ -226,7 +226,7 @@ class Verdict(NamedTuple):
         return len(starts), gap if np.quantile(np.abs(gaps - gap), 0.75) <= _REGULAR * gap else None
 
 
-def examine(source: Source, only: str | None = None) -> Summary:
+def examine(source: Source, only: str | None = None) -> RunAnomalies:
     """Search each subject in one run for anomalies, or `only` one, but just as strictly."""
     source.require_times()
     horizon, backdrop, count = source.scope.period, source.scope.backdrop, len(source.subjects)
@@ -285,11 +285,11 @@ def examine(source: Source, only: str | None = None) -> Summary:
     seed = source.scope.seed
     can_rerun = isinstance(source.data, Events) and not obstacle_to_other_seeds(source.data)
     found = {label: own._replace(seed=seed) for label, own in found.items()}
-    return Summary(found, pooled, can_rerun, is_log=is_log)
+    return RunAnomalies(found, pooled, can_rerun, is_log=is_log)
 
 
 def conclude(
-    survey: Survey[Summary], with_trend: Callable[[Sequence[Tested]], list[Tested]]
+    survey: Survey[RunAnomalies], with_trend: Callable[[Sequence[Tested]], list[Tested]]
 ) -> Analysis:
     """Return a row for each anomaly, largest first.
 
@@ -310,12 +310,16 @@ def conclude(
     )
 
 
-def judge(survey: Survey[Summary]) -> Verdict:
+def judge(survey: Survey[RunAnomalies]) -> PooledFindings:
     """Combine the seeds of each subject, and rank the anomalies."""
     subjects = [Tested(*each) for each in survey.by_subject(lambda run: run.subjects)]
     pools = [Tested(*each) for each in survey.by_subject(lambda run: run.pools)]
     of_subjects, of_pools = (
-        [Entry(own, each) for own in group for each in across_seeds(own.seeds, len(subjects))]
+        [
+            SubjectAnomaly(own, each)
+            for own in group
+            for each in across_seeds(own.seeds, len(subjects))
+        ]
         for group in (subjects, pools)
     )
     entries = [*(each for each in of_pools if _adds_to(of_subjects, *each)), *of_subjects]
@@ -329,7 +333,7 @@ def judge(survey: Survey[Summary]) -> Verdict:
         and sum(seed.baseline.failed for seed in own.seeds) >= FEWEST_AFFECTED
     ]
     drifting = [own for own in subjects if abs(own.drift) >= _NOTABLE_DRIFT]
-    return Verdict(
+    return PooledFindings(
         subjects,
         shown,
         dismissed=[each for each in dismissed if each.anomaly.is_large],
@@ -366,16 +370,16 @@ def _arrivals(subjects: Sequence[Subject]) -> Numbers:
     return np.sort(np.concatenate([each.all_work.start for each in subjects]))
 
 
-def _has_row(entry: Entry) -> bool:
+def _has_row(entry: SubjectAnomaly) -> bool:
     """Return whether to list an anomaly. A healthy queue's chance delays leave its table empty."""
     subject, anomaly = entry
     is_one_run = len(subject.seeds) == subject.summary.seeds == 1
     if is_one_run and anomaly.kind == RISE and anomaly.may_be_backlog:
-        return anomaly.outcome is Outcome.FOUND
-    return anomaly.outcome is not Outcome.NOT_FOUND
+        return anomaly.outcome is Conclusion.FOUND
+    return anomaly.outcome is not Conclusion.NOT_FOUND
 
 
-def _ranked(entries: Sequence[Entry]) -> list[Entry]:
+def _ranked(entries: Sequence[SubjectAnomaly]) -> list[SubjectAnomaly]:
     """Sort by outcome and then by size, but move blips behind the main anomaly."""
     by_size = sorted(entries, key=lambda each: (_tier(each), -each.anomaly.size))
     ranked = []
@@ -388,7 +392,7 @@ def _ranked(entries: Sequence[Entry]) -> list[Entry]:
     return ranked
 
 
-def _with_overload_first(entries: list[Entry]) -> list[Entry]:
+def _with_overload_first(entries: list[SubjectAnomaly]) -> list[SubjectAnomaly]:
     """Put the period with far more failures first, if the first row is part of the same overload.
 
     A separate outage keeps its row, as programs read rows by position.
@@ -402,14 +406,14 @@ def _with_overload_first(entries: list[Entry]) -> list[Entry]:
     return [most, *(each for each in entries if each is not most)]
 
 
-def _leading(entries: Sequence[Entry]) -> Entry:
+def _leading(entries: Sequence[SubjectAnomaly]) -> SubjectAnomaly:
     """Return the anomaly for the headline, which need not have the first row."""
     tier = [each for each in entries if _tier(each) == _tier(entries[0])]
     is_of_errors = tier[0].anomaly.kind == ERROR_RATE
     return _with_most_failures(tier) if is_of_errors else _past_cold_start(tier)
 
 
-def _with_most_failures(entries: Sequence[Entry]) -> Entry:
+def _with_most_failures(entries: Sequence[SubjectAnomaly]) -> SubjectAnomaly:
     """Return the first anomaly, unless another of its stream has far more failures.
 
     An overload's error rate is highest for a few seconds of it, but 63 % of 113 requests must not
@@ -422,9 +426,9 @@ def _with_most_failures(entries: Sequence[Entry]) -> Entry:
     return next(rivals, entries[0])
 
 
-def _tier(entry: Entry) -> tuple[int, bool]:
+def _tier(entry: SubjectAnomaly) -> tuple[int, bool]:
     subject, anomaly = entry
-    return list(Outcome).index(anomaly.outcome), not subject.variant.scope.leads(subject.label)
+    return list(Conclusion).index(anomaly.outcome), not subject.variant.scope.leads(subject.label)
 
 
 def _weight(anomaly: Anomaly) -> float:
@@ -436,7 +440,7 @@ def _weight(anomaly: Anomaly) -> float:
     return anomaly.size * math.sqrt(duration) if anomaly.is_large and duration > 0 else 0.0
 
 
-def _past_cold_start(entries: Sequence[Entry]) -> Entry:
+def _past_cold_start(entries: Sequence[SubjectAnomaly]) -> SubjectAnomaly:
     """Return the first anomaly, unless it is a cold start and a large one lasts longer."""
     first = entries[0]
     length = first.anomaly.end - first.anomaly.start
@@ -449,7 +453,7 @@ def _past_cold_start(entries: Sequence[Entry]) -> Entry:
     return next(incidents, first) if _is_cold_start(first) else first
 
 
-def _is_cold_start(entry: Entry) -> bool:
+def _is_cold_start(entry: SubjectAnomaly) -> bool:
     """Return whether latency is briefly high as the run begins, as with an empty cache.
 
     A miss may take a hundred times as long as a hit, so by size this would outrank any incident.
@@ -460,7 +464,7 @@ def _is_cold_start(entry: Entry) -> bool:
     return bool(is_opening) and anomaly.kind == RISE and not anomaly.is_of_series
 
 
-def _is_blip(entry: Entry, beside: Anomaly) -> bool:
+def _is_blip(entry: SubjectAnomaly, beside: Anomaly) -> bool:
     anomaly = entry.anomaly
     is_brief = anomaly.end - anomaly.start < LASTING * (beside.end - beside.start)
     # Errors during the main anomaly belong to the same incident, and keep their rank by size.
@@ -468,18 +472,18 @@ def _is_blip(entry: Entry, beside: Anomaly) -> bool:
     return is_brief and not anomaly.is_of_series and not (is_during and anomaly.kind == ERROR_RATE)
 
 
-def _adds_to(entries: Sequence[Entry], pool: Tested, anomaly: Anomaly) -> bool:
+def _adds_to(entries: Sequence[SubjectAnomaly], pool: Tested, anomaly: Anomaly) -> bool:
     """Return whether a pool's anomaly is significant and mostly missed by its single streams."""
     known = [
         each
         for own, each in entries
         if (own.variant, own.label.noun) == (pool.variant, pool.label.noun)
-        if each.outcome is Outcome.FOUND and each.overlaps(anomaly)
+        if each.outcome is Conclusion.FOUND and each.overlaps(anomaly)
     ]
     is_wider = anomaly.kind == ERROR_RATE and anomaly.extra_failures > 2 * sum(
         each.extra_failures for each in known
     )
-    return anomaly.outcome is Outcome.FOUND and (is_wider or not known)
+    return anomaly.outcome is Conclusion.FOUND and (is_wider or not known)
 
 
 def _row(subject: Tested, anomaly: Anomaly) -> Row:
@@ -502,7 +506,7 @@ def _row(subject: Tested, anomaly: Anomaly) -> Row:
     return Row(subject.variant, label, values, subject.unit_of(anomaly.metric))
 
 
-def _curves(verdict: Verdict) -> list[Curve]:
+def _curves(verdict: PooledFindings) -> list[Curve]:
     """Return each variant's curves for the changed metrics, or the main ones if none changed."""
     panels = [(own.label, each.metric) for own, each in verdict.entries]
     panels += [(own.label, ERROR_RATE) for own in (*verdict.failing, *verdict.stuck)]

@@ -33,7 +33,7 @@ _CHANCE: Final = 0.05
 """The accepted probability that findings at random times coincide somewhere in a run."""
 
 
-class Span(NamedTuple):
+class FindingSpan(NamedTuple):
     """The seed and time span of one finding, and its row in that run's result."""
 
     seed: int
@@ -43,8 +43,8 @@ class Span(NamedTuple):
 
 
 def coinciding(
-    spans: Sequence[Span], seeds: int, length: float
-) -> tuple[list[list[Span]], list[Span]]:
+    spans: Sequence[FindingSpan], seeds: int, length: float
+) -> tuple[list[list[FindingSpan]], list[FindingSpan]]:
     """Split spans into groups that at least half of the seeds share, and the remainder.
 
     Args:
@@ -77,7 +77,7 @@ def coinciding(
     return sorted(shared, key=lambda group: median(span.start for span in group)), rest
 
 
-def _most_shared(spans: Sequence[Span]) -> list[Span]:
+def _most_shared(spans: Sequence[FindingSpan]) -> list[FindingSpan]:
     """Find the instant that the most seeds cover, and return one span from each of those seeds."""
     if not spans:
         return []
@@ -91,7 +91,7 @@ def _most_shared(spans: Sequence[Span]) -> list[Span]:
     return list({span.seed: span for span in spans if span.start <= instant <= span.end}.values())
 
 
-def _covered(spans: Sequence[Span]) -> float:
+def _covered(spans: Sequence[FindingSpan]) -> float:
     """Return the total time that the spans cover, summed across seeds."""
     total, reached = 0.0, dict[int, float]()
     for span in sorted(spans, key=lambda span: span.start):

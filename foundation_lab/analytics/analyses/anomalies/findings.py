@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 import numpy as np
 
 from foundation_lab.analytics.stats.decision import (
-    Outcome,
+    Conclusion,
     is_large_change,
     is_large_change_of_share,
 )
@@ -63,7 +63,7 @@ class Anomaly(NamedTuple):
     end: float
     inside: Sequence[Metrics]
     outside: Sequence[Metrics]
-    outcome: Outcome = Outcome.FOUND
+    outcome: Conclusion = Conclusion.FOUND
     is_of_series: bool = False
     seed: int | None = None
     may_be_backlog: bool = False
@@ -115,7 +115,7 @@ class Anomaly(NamedTuple):
     def has_cause(self) -> bool:
         """Whether its own run shows that it is more than a backlog or a wandering level."""
         if self.is_of_series:
-            return self.outcome is Outcome.FOUND
+            return self.outcome is Conclusion.FOUND
         return not self.may_be_backlog
 
     @property
@@ -136,14 +136,14 @@ class Anomaly(NamedTuple):
         return -size if self.kind in {DROP, THROUGHPUT} else size
 
 
-class Timeline(NamedTuple):
+class PlotWindows(NamedTuple):
     """The window edges for a plot, and the value of each metric in those windows."""
 
     edges: Numbers
     metrics: dict[str, Numbers]
 
     @classmethod
-    def of(cls, run: Replicate, anomalies: Sequence[Anomaly], windows: int) -> Timeline:
+    def of(cls, run: Replicate, anomalies: Sequence[Anomaly], windows: int) -> PlotWindows:
         """Align the windows with the anomalies, so that a short one is not averaged away."""
         horizon = period_of(run)
         regular, step = np.linspace(*horizon, windows + 1, retstep=True)
@@ -196,7 +196,7 @@ class Findings(NamedTuple):
     baseline: Metrics
     is_testable: bool
     drift: float
-    timeline: Timeline
+    timeline: PlotWindows
     profile: Profile
     seed: int | None = None
     wait_scale: float = 0.0

@@ -35,7 +35,7 @@ _LEAST_BURST: Final = 4
 """The standard deviations of a burst; Poisson arrivals have so many after one gap in 10,000."""
 
 
-class Gap(NamedTuple):
+class ArrivalGap(NamedTuple):
     """A gap, the arrivals that it lacks, and its length as a multiple of the longest nearby."""
 
     start: float
@@ -56,7 +56,9 @@ class Burst(NamedTuple):
     score: float
 
 
-def find_gaps(first: Numbers, last: Numbers, counts: Numbers, factor: float) -> Iterator[Gap]:
+def find_gaps(
+    first: Numbers, last: Numbers, counts: Numbers, factor: float
+) -> Iterator[ArrivalGap]:
     """Yield the gaps between windows, given the first and last arrival of each and their number.
 
     A gap must be `factor` times as long as all around it. Long gaps in a row are one, since single
@@ -68,7 +70,7 @@ def find_gaps(first: Numbers, last: Numbers, counts: Numbers, factor: float) -> 
     if len(gaps) < _FEWEST_GAPS:
         return
 
-    def as_gap(place: int, stop: int) -> Gap | None:
+    def as_gap(place: int, stop: int) -> ArrivalGap | None:
         start, end = float(starts[place]), float(ends[stop - 1])
         length = end - start
         # A gap is nearby if any part of it is, as the weekend before the night to Tuesday.
@@ -80,7 +82,7 @@ def find_gaps(first: Numbers, last: Numbers, counts: Numbers, factor: float) -> 
             return None
         missing = float(counts[begin : place + 1].sum() / elapsed * length)
         if missing >= max(FEWEST_MISSING, factor * counts[place + 1 : stop].sum()):
-            return Gap(start, end, missing, length / longest)
+            return ArrivalGap(start, end, missing, length / longest)
         return None
 
     is_long = gaps > factor * median(gaps)
@@ -97,7 +99,7 @@ def find_gaps(first: Numbers, last: Numbers, counts: Numbers, factor: float) -> 
             yield gap
 
 
-def burst_after(gap: Gap, count_between: Callable[[float, float], int]) -> Burst | None:
+def burst_after(gap: ArrivalGap, count_between: Callable[[float, float], int]) -> Burst | None:
     """Return the burst, if most of the arrivals that a gap lacks came right after it.
 
     A frozen server starts no span until it resumes, so its own spans do not include the wait.

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Final
 
 import numpy as np
 
-from foundation_lab.analytics.analyses.anomalies.unusual_periods import SLOW, Period, outside
+from foundation_lab.analytics.analyses.anomalies.unusual_periods import SLOW, UnusualPeriod, outside
 from foundation_lab.analytics.stats.autocorrelation import variance_of_steps
 from foundation_lab.analytics.stats.excursions import FEWEST_VALUES, OF_LOGARITHMS, find_candidates
 from foundation_lab.analytics.stats.segmentation import best_division
@@ -30,7 +30,7 @@ _LEAST_DELAY: Final = math.log(1.6)
 """Latency must be 60 % higher within a peak. It is compared on a logarithmic scale."""
 
 
-def find_slow_peaks(starts: Numbers, slowness: Numbers) -> list[Period]:
+def find_slow_peaks(starts: Numbers, slowness: Numbers) -> list[UnusualPeriod]:
     """Return the peaks of the arrival rate in which calls have a clearly higher `slowness`."""
     if np.isfinite(slowness).sum() < FEWEST_VALUES or not np.ptp(starts):
         return []
@@ -39,7 +39,7 @@ def find_slow_peaks(starts: Numbers, slowness: Numbers) -> list[Period]:
     penalty = 4 * max(float(variance_of_steps(counts)), mean) * math.log(_WINDOWS)
     bounds = np.array([0, *best_division(counts, 1, penalty), _WINDOWS])
     peaks = [
-        Period(np.arange(positions[own.start], positions[own.stop]), 0.0, frozenset({SLOW}))
+        UnusualPeriod(np.arange(positions[own.start], positions[own.stop]), 0.0, frozenset({SLOW}))
         for own in find_candidates(
             counts, bounds, mean, OF_LOGARITHMS._replace(least_rise=LEAST_RISE * mean)
         )

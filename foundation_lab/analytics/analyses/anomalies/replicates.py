@@ -18,7 +18,7 @@ from foundation_lab.analytics.analyses.anomalies import rotation
 from foundation_lab.analytics.analyses.anomalies.coincidences import (
     NEARLY_ALL,
     SOME,
-    Span,
+    FindingSpan,
     coinciding,
 )
 from foundation_lab.analytics.analyses.anomalies.findings import (
@@ -32,7 +32,7 @@ from foundation_lab.analytics.analyses.anomalies.findings import (
 )
 from foundation_lab.analytics.analyses.anomalies.profiles import WINDOWS, aligned
 from foundation_lab.analytics.analyses.anomalies.series_anomalies import WARM_UP
-from foundation_lab.analytics.stats.decision import Outcome
+from foundation_lab.analytics.stats.decision import Conclusion
 from foundation_lab.analytics.stats.excursions import (
     LASTING,
     OF_LOGARITHMS,
@@ -74,10 +74,10 @@ def across_seeds(seeds: Sequence[Findings], subjects: int) -> list[Anomaly]:
     dated = [
         each
         for each in shared
-        if each.outcome is Outcome.FOUND and len(each.inside) >= NEARLY_ALL * len(seeds)
+        if each.outcome is Conclusion.FOUND and len(each.inside) >= NEARLY_ALL * len(seeds)
     ]
     tested = _tested(seeds, subjects)
-    significant = [each for each in tested if each.outcome is Outcome.FOUND]
+    significant = [each for each in tested if each.outcome is Conclusion.FOUND]
     anomalies = [*dated, *(each for each in significant if not _is_covered(each, dated, length))]
     for weaker in (shared, tested):
         anomalies += [each for each in weaker if not any(map(each.overlaps, anomalies))]
@@ -93,7 +93,7 @@ def across_seeds(seeds: Sequence[Findings], subjects: int) -> list[Anomaly]:
                 counted.size > each.size + math.log(2)
                 for each in filter(counted.overlaps, anomalies)
             )
-            anomalies += [counted] if is_largest or counted.outcome is Outcome.FOUND else []
+            anomalies += [counted] if is_largest or counted.outcome is Conclusion.FOUND else []
     return anomalies
 
 
@@ -104,10 +104,10 @@ def decided_by_seeds(
     if 1 + len(others) < rotation.FEWEST_SEEDS:
         return own
     common = across_seeds([own, *others], subjects)
-    common = [each for each in common if each.outcome is not Outcome.NOT_FOUND]
+    common = [each for each in common if each.outcome is not Conclusion.NOT_FOUND]
     judged = [each._replace(outcome=_outcome_among(common, each, own)) for each in own.anomalies]
-    kept = [each for each in judged if each.outcome is not Outcome.NOT_FOUND]
-    dismissed = [each for each in judged if each.outcome is Outcome.NOT_FOUND]
+    kept = [each for each in judged if each.outcome is not Conclusion.NOT_FOUND]
+    dismissed = [each for each in judged if each.outcome is Conclusion.NOT_FOUND]
 
     horizon = float(own.profile.edges[0]), float(own.profile.edges[-1])
     warm_up = horizon[0] + WARM_UP * (horizon[1] - horizon[0])  # every seed starts cold
@@ -115,7 +115,7 @@ def decided_by_seeds(
         each._replace(inside=[measure_inside(run, each.start, each.end)], outside=[own.baseline])
         for each in common
         if each.start < horizon[1] and each.end > warm_up  # random times are NaN
-        if each.outcome is Outcome.FOUND and not any(map(each.overlaps, kept))
+        if each.outcome is Conclusion.FOUND and not any(map(each.overlaps, kept))
     ]
     kept += [each for each in missed if each.size > 0]
     baseline = measure_outside(run, [(each.start, each.end) for each in kept])
@@ -123,7 +123,7 @@ def decided_by_seeds(
     return own._replace(anomalies=anomalies, baseline=baseline)
 
 
-def _outcome_among(common: Sequence[Anomaly], anomaly: Anomaly, run: Findings) -> Outcome:
+def _outcome_among(common: Sequence[Anomaly], anomaly: Anomaly, run: Findings) -> Conclusion:
     """Return the outcome of one run's anomaly, given those that were found across seeds."""
     # A finding at random times stands for the largest anomaly of each run, not for all of them.
     is_largest = all(anomaly.size >= own.size for own in run.anomalies if own.kind == anomaly.kind)
@@ -134,7 +134,7 @@ def _outcome_among(common: Sequence[Anomaly], anomaly: Anomaly, run: Findings) -
     ]
     if anomaly.has_cause:  # an incident is real, however rare
         outcomes.append(anomaly.outcome)
-    return Outcome.of_all(outcomes) or Outcome.NOT_FOUND
+    return Conclusion.of_all(outcomes) or Conclusion.NOT_FOUND
 
 
 def _corrected_level(seeds: Sequence[Findings], subjects: int) -> float:
@@ -194,8 +194,8 @@ def _tested(seeds: Sequence[Findings], subjects: int) -> list[Anomaly]:
         if anomaly.size < _LEAST_CHANGE + (0 if kind == ERROR_RATE else curvature):
             continue
         is_large = anomaly.is_large and p_value < _LEVEL / subjects
-        outcome = Outcome.of(is_significant=p_value < level, is_large=is_large)
-        if outcome is not Outcome.NOT_FOUND and not any(map(anomaly.overlaps, anomalies)):
+        outcome = Conclusion.of(is_significant=p_value < level, is_large=is_large)
+        if outcome is not Conclusion.NOT_FOUND and not any(map(anomaly.overlaps, anomalies)):
             anomalies.append(anomaly._replace(outcome=outcome))
     return anomalies
 
@@ -273,13 +273,13 @@ def _means(rows: Numbers) -> Numbers:
 
 def _of_single_runs(
     seeds: Sequence[Findings], length: float, subjects: int
-) -> tuple[list[Anomaly], list[list[Span]]]:
+) -> tuple[list[Anomaly], list[list[FindingSpan]]]:
     """Return the anomalies that coincide across seeds, and the remaining ones grouped by kind."""
-    by_kind: dict[str, list[Span]] = {}
+    by_kind: dict[str, list[FindingSpan]] = {}
     for seed, findings in enumerate(seeds):
-        for each in (own for own in findings.anomalies if own.outcome is not Outcome.NOT_FOUND):
+        for each in (own for own in findings.anomalies if own.outcome is not Conclusion.NOT_FOUND):
             by_kind.setdefault(each.kind, []).append(
-                Span(seed, each.start, each.end, each._replace(seed=findings.seed))
+                FindingSpan(seed, each.start, each.end, each._replace(seed=findings.seed))
             )
     shared, scattered = [], []
     for spans in by_kind.values():
@@ -292,10 +292,10 @@ def _of_single_runs(
                 )
             elif (
                 _occurs_elsewhere(group, rest, len(seeds))
-                and _outcome_of_timing(anomaly, spans, seeds, subjects) is not Outcome.FOUND
+                and _outcome_of_timing(anomaly, spans, seeds, subjects) is not Conclusion.FOUND
             ):
-                anomaly = anomaly._replace(outcome=Outcome.NOT_FOUND)
-            if anomaly.outcome is not Outcome.NOT_FOUND:
+                anomaly = anomaly._replace(outcome=Conclusion.NOT_FOUND)
+            if anomaly.outcome is not Conclusion.NOT_FOUND:
                 shared.append(anomaly)
             else:
                 rest += group
@@ -303,19 +303,21 @@ def _of_single_runs(
     return shared, scattered
 
 
-def _is_clear(span: Span) -> bool:
+def _is_clear(span: FindingSpan) -> bool:
     """Return whether a run found an anomaly on its own merits, not just beside an incident."""
     anomaly: Anomaly = span.row
-    return anomaly.outcome is Outcome.FOUND and (anomaly.has_cause or anomaly.kind == RISE)
+    return anomaly.outcome is Conclusion.FOUND and (anomaly.has_cause or anomaly.kind == RISE)
 
 
-def _are_mostly_clear(spans: Sequence[Span]) -> bool:
+def _are_mostly_clear(spans: Sequence[FindingSpan]) -> bool:
     """Return whether at least half of the seeds among `spans` found an anomaly on their own."""
     clear = {span.seed for span in spans if _is_clear(span)}
     return 2 * len(clear) >= len({span.seed for span in spans})
 
 
-def _occurs_elsewhere(group: Sequence[Span], rest: Sequence[Span], seeds: int) -> bool:
+def _occurs_elsewhere(
+    group: Sequence[FindingSpan], rest: Sequence[FindingSpan], seeds: int
+) -> bool:
     """Return whether many seeds lack a group's incident, and just those have one at another time.
 
     If each of five seeds has one outage at a random time, three may overlap by chance.
@@ -326,8 +328,8 @@ def _occurs_elsewhere(group: Sequence[Span], rest: Sequence[Span], seeds: int) -
 
 
 def _outcome_of_timing(
-    anomaly: Anomaly, spans: Sequence[Span], seeds: Sequence[Findings], subjects: int
-) -> Outcome:
+    anomaly: Anomaly, spans: Sequence[FindingSpan], seeds: Sequence[Findings], subjects: int
+) -> Conclusion:
     """Test whether the runs' findings agree on an interval better than they would by chance."""
     cuts = max((seed.profile.edges for seed in seeds), key=lambda own: own[-1])[1:-1]
 
@@ -341,7 +343,7 @@ def _outcome_of_timing(
     p_value = rotation.p_value(flagged, windows_of(anomaly), level)
     # Few seeds have few distinct rotations, so an anomaly that all of them share is not dismissed.
     is_notable = p_value < _LEVEL / subjects or len(anomaly.inside) == len(seeds)
-    return Outcome.of(is_significant=p_value < level, is_large=is_notable)
+    return Conclusion.of(is_significant=p_value < level, is_large=is_notable)
 
 
 def _combined(seeds: Sequence[Anomaly]) -> Anomaly:
@@ -350,17 +352,17 @@ def _combined(seeds: Sequence[Anomaly]) -> Anomaly:
         end=median(each.end for each in seeds),
         inside=[each.inside[0] for each in seeds],
         outside=[each.outside[0] for each in seeds],
-        outcome=Outcome.FOUND,
+        outcome=Conclusion.FOUND,
     )
 
 
-def _at_random_times(spans: Sequence[Span], seeds: int, length: float) -> Anomaly:
+def _at_random_times(spans: Sequence[FindingSpan], seeds: int, length: float) -> Anomaly:
     """Combine the largest anomaly of each seed that has one."""
     largest = {span.seed: span.row for span in sorted(spans, key=lambda span: span.row.size)}
     large = [span for span in spans if span.row.is_large]
     is_common = len({span.seed for span in large}) >= max(SOME * seeds, LEAST_RUNS)
     is_lasting = any(span.end - span.start >= LASTING * length for span in filter(_is_clear, large))
-    outcome = Outcome.of(
+    outcome = Conclusion.of(
         is_significant=len(largest) >= NEARLY_ALL * seeds and _are_mostly_clear(spans),
         is_large=is_common or is_lasting,
     )

@@ -14,7 +14,7 @@ from foundation_lab.analytics.analyses.anomalies.findings import (
     Anomaly,
     Findings,
     Interval,
-    Timeline,
+    PlotWindows,
     measure_outside,
     strictness,
 )
@@ -26,7 +26,7 @@ from foundation_lab.analytics.analyses.anomalies.outliers import (
     is_periodic,
 )
 from foundation_lab.analytics.analyses.anomalies.profiles import Profile
-from foundation_lab.analytics.stats.decision import Outcome
+from foundation_lab.analytics.stats.decision import Conclusion
 from foundation_lab.analytics.stats.excursions import (
     FEWEST_VALUES,
     OF_LOGARITHMS,
@@ -89,7 +89,7 @@ def search_series(
     Its values `are_events` if each describes one event, instead of sampling a level.
     """
     samples = samples[samples.has_latency]
-    times, values, outcome = samples.start, samples.elapsed, Outcome.FOUND
+    times, values, outcome = samples.start, samples.elapsed, Conclusion.FOUND
     shifts = _find_shifts(values, only_rises=only_rises) or _find_shifts(
         values, _FINE, only_rises=only_rises
     )
@@ -108,7 +108,7 @@ def search_series(
     drift = float(fit_drift(scaled)[-1]) if len(values) else 0.0
     is_level = not periods and not shifts and abs(drift) < math.log(2)
     if is_level and (doubt := _undecided_shift(values, subjects, only_rises=only_rises)):
-        periods, outcome = [_Period(doubt)], Outcome.UNDECIDED
+        periods, outcome = [_Period(doubt)], Conclusion.UNDECIDED
 
     baseline, anomalies = _measured(samples, horizon, periods, outcome)
     windows = min(max(len(values) // 2, 1), _MOST_WINDOWS)
@@ -118,13 +118,13 @@ def search_series(
         baseline,
         len(values) >= FEWEST_VALUES or bool(anomalies),
         drift if logarithms(values) is not None else 0.0,
-        Timeline.of(Replicate({"": samples}, horizon), anomalies, windows),
+        PlotWindows.of(Replicate({"": samples}, horizon), anomalies, windows),
         Profile.of(samples, horizon, times, signals),
     )
 
 
 def _measured(
-    samples: Items, horizon: Interval, periods: list[_Period], outcome: Outcome
+    samples: Items, horizon: Interval, periods: list[_Period], outcome: Conclusion
 ) -> tuple[Metrics, list[Anomaly]]:
     """Return the metrics outside all periods, and an anomaly for each period."""
     times = samples.start

@@ -18,7 +18,12 @@ from typing import TYPE_CHECKING, Final
 
 import numpy as np
 
-from foundation_lab.analytics.analyses.anomalies.gaps import FEWEST_MISSING, NEARBY, Gap, find_gaps
+from foundation_lab.analytics.analyses.anomalies.gaps import (
+    FEWEST_MISSING,
+    NEARBY,
+    ArrivalGap,
+    find_gaps,
+)
 from foundation_lab.measures.items import ROUNDING
 
 if TYPE_CHECKING:
@@ -101,7 +106,7 @@ class Arrivals:
         self._earlier = np.append(0, np.cumsum(counts))
         self.gaps = list(find_gaps(first, last, counts, FACTOR))
 
-    def is_silence(self, gap: Gap) -> bool:
+    def is_silence(self, gap: ArrivalGap) -> bool:
         """Return whether nothing explains one of the `gaps`."""
         if self._is_thin(gap) or self._is_on_the_calendar(gap):
             return False
@@ -127,14 +132,14 @@ class Arrivals:
         first, stop = self._first.searchsorted(start), self._first.searchsorted(end)
         return np.asarray(self._earlier[stop] - self._earlier[first])
 
-    def _rates_beside(self, gap: Gap, seconds: float) -> Numbers:
+    def _rates_beside(self, gap: ArrivalGap, seconds: float) -> Numbers:
         """Return the rate in some seconds before a gap, and in as many after it."""
         before = min(seconds, gap.start - self._first[0])
         after = min(seconds, self._last[-1] - gap.end)
         counts = self._count(gap.start - before, gap.start), self._count(gap.end, gap.end + after)
         return np.asarray(np.array(counts) / (before, after))
 
-    def _is_thin(self, gap: Gap) -> bool:
+    def _is_thin(self, gap: ArrivalGap) -> bool:
         """Return whether few requests were due on one side, or the traffic fades out and in."""
         rates = self._rates_beside(gap, gap.length)
         strays = self._count(math.nextafter(gap.start, math.inf), gap.end)
@@ -142,7 +147,7 @@ class Arrivals:
             return True
         return bool(np.all(2 * self._rates_beside(gap, gap.length / 4) < rates))
 
-    def _is_on_the_calendar(self, gap: Gap) -> bool:
+    def _is_on_the_calendar(self, gap: ArrivalGap) -> bool:
         """Return whether at least half of the other days, or weeks, are quiet at that time."""
         step = _DAY
         if gap.length >= _WEEKEND:

@@ -21,7 +21,7 @@ from foundation_lab.analytics.analyses.anomalies.findings import (
     Anomaly,
     Findings,
     Interval,
-    Timeline,
+    PlotWindows,
     measure_inside,
     measure_outside,
     strictness,
@@ -36,13 +36,13 @@ from foundation_lab.analytics.analyses.anomalies.unusual_periods import (
     OF_FAILURES,
     SLOW,
     Calls,
-    Period,
-    Search,
+    PeriodSearch,
+    UnusualPeriod,
     find_periods,
     merge_overlaps,
     outside,
 )
-from foundation_lab.analytics.stats.decision import Outcome, is_large_change
+from foundation_lab.analytics.stats.decision import Conclusion, is_large_change
 from foundation_lab.analytics.stats.excursions import (
     FEWEST_AFFECTED,
     FEWEST_VALUES,
@@ -88,8 +88,8 @@ _MOST_WINDOWS: Final = 60
 
 class _Candidate(NamedTuple):
     kind: str
-    period: Period
-    outcome: Outcome
+    period: UnusualPeriod
+    outcome: Conclusion
     may_be_backlog: bool = False
 
 
@@ -154,14 +154,14 @@ def search_work(
     if blockage and not any(
         each.kind == ERROR_RATE and each.period.end > blockage.begin for each in candidates
     ):
-        candidates.append(_Candidate(THROUGHPUT, blockage, Outcome.FOUND))
+        candidates.append(_Candidate(THROUGHPUT, blockage, Conclusion.FOUND))
     candidates = candidates or _undecided(judged.failed, residuals, subjects)
     is_sharp = any(SLOW in each.findings for each in search.periods)
     candidates = _with_doubts(candidates, drained, subjects, backdrop, is_sharp=is_sharp)
-    if not any(each.outcome is Outcome.FOUND for each in candidates):
+    if not any(each.outcome is Conclusion.FOUND for each in candidates):
         is_new = outside([each.period for each in candidates if each.kind == RISE], len(calls))
         candidates += [
-            _Candidate(RISE, Period(own, 0.0, frozenset()), Outcome.UNDECIDED)
+            _Candidate(RISE, UnusualPeriod(own, 0.0, frozenset()), Conclusion.UNDECIDED)
             for own in find_near_misses(judged, search.slowness)
             if is_new[own].all()
         ]
@@ -203,13 +203,13 @@ def search_work(
         baseline,
         len(judged) >= FEWEST_VALUES,
         _confirmed_drift(search),
-        Timeline.of(run, anomalies, windows),
+        PlotWindows.of(run, anomalies, windows),
         Profile.of(work, horizon, judged.start, signals),
         wait_scale=scale,
     )
 
 
-def _all_periods(calls: Calls, search: Search, slowness: Numbers) -> list[Period]:
+def _all_periods(calls: Calls, search: PeriodSearch, slowness: Numbers) -> list[UnusualPeriod]:
     """Add slow tails, load peaks and growing error rates to the sharply delimited periods."""
     rest = np.where(outside(search.periods, len(calls)), search.slowness, np.nan)
     periods = [*search.periods, *find_slow_tails(calls, rest, search.drift)]
@@ -221,7 +221,7 @@ def _all_periods(calls: Calls, search: Search, slowness: Numbers) -> list[Period
     return periods
 
 
-def _sustained_failures(failed: Numbers) -> list[Period]:
+def _sustained_failures(failed: Numbers) -> list[UnusualPeriod]:
     """Return a large, lasting rise in the error rate if its sections consistently show it."""
     rise = find_undecided(failed, OF_FAILURES)
     if rise is None or failed[rise].sum() < FEWEST_VALUES:
@@ -231,7 +231,9 @@ def _sustained_failures(failed: Numbers) -> list[Period]:
     low = mean_effect(sections, _CONFIDENCE, are_sections=True).low
     if low is None or low <= 2 * usual:
         return []
-    return [Period(np.arange(rise.start, rise.stop), _score(failed, rise), frozenset({FAILING}))]
+    return [
+        UnusualPeriod(np.arange(rise.start, rise.stop), _score(failed, rise), frozenset({FAILING}))
+    ]
 
 
 def _as_work(calls: Calls, horizon: Interval) -> Items:
@@ -247,21 +249,21 @@ def _is_open(calls: Calls, horizon: Interval) -> Numbers:
     return np.asarray(is_stuck | np.isnan(calls.failed))
 
 
-def _candidates(periods: list[Period], starts: Numbers) -> list[_Candidate]:
+def _candidates(periods: list[UnusualPeriod], starts: Numbers) -> list[_Candidate]:
     """Merge the periods by kind, so that failures and slowdowns are timed separately."""
     failing, slow = ([own for own in periods if each in own.findings] for each in (FAILING, SLOW))
     return [
-        *(_Candidate(ERROR_RATE, own, Outcome.FOUND) for own in merge_overlaps(failing)),
-        *(_Candidate(RISE, own, Outcome.FOUND) for own in _across_dips(slow, starts)),
+        *(_Candidate(ERROR_RATE, own, Conclusion.FOUND) for own in merge_overlaps(failing)),
+        *(_Candidate(RISE, own, Conclusion.FOUND) for own in _across_dips(slow, starts)),
     ]
 
 
-def _across_dips(periods: list[Period], starts: Numbers) -> list[Period]:
+def _across_dips(periods: list[UnusualPeriod], starts: Numbers) -> list[UnusualPeriod]:
     """Merge slow periods across brief dips.
 
     Few calls arrive in the night between two daily peaks, so a dip must also be short in time.
     """
-    merged: list[Period] = []
+    merged: list[UnusualPeriod] = []
     for period in sorted(periods, key=lambda own: own.begin):
         pair = [*merged[-1:], period]
         gap = starts[period.begin] - starts[pair[0].end - 1]
@@ -293,8 +295,8 @@ def _with_doubts(
         for each, is_doubted in zip(candidates, doubts, strict=True)
     )
     outcomes = {
-        RISE: Outcome.FOUND if is_proven else Outcome.UNDECIDED,
-        ERROR_RATE: Outcome.of(is_significant=has_incident, is_large=not is_routine),
+        RISE: Conclusion.FOUND if is_proven else Conclusion.UNDECIDED,
+        ERROR_RATE: Conclusion.of(is_significant=has_incident, is_large=not is_routine),
     }
     return [
         each._replace(outcome=outcomes[each.kind], may_be_backlog=True) if is_doubted else each
@@ -334,9 +336,9 @@ def _possible_backlogs(
 
 def _unless_small(anomaly: Anomaly) -> Anomaly:
     """Dismiss a possible backlog that is neither significant nor large."""
-    is_doubted = anomaly.may_be_backlog and anomaly.outcome is Outcome.UNDECIDED
+    is_doubted = anomaly.may_be_backlog and anomaly.outcome is Conclusion.UNDECIDED
     return (
-        anomaly._replace(outcome=Outcome.NOT_FOUND)
+        anomaly._replace(outcome=Conclusion.NOT_FOUND)
         if is_doubted and not anomaly.is_large
         else anomaly
     )
@@ -351,7 +353,7 @@ def _meets_fault(calls: Calls, backdrop: Backdrop | None) -> bool:
     return bool(np.any((starts <= calls.end.max()) & (ends >= calls.start.min())))
 
 
-def _blockage(calls: Calls, horizon: Interval) -> Period | None:
+def _blockage(calls: Calls, horizon: Interval) -> UnusualPeriod | None:
     """Return the final calls as a period if none of them finished for a long time.
 
     There may be very few such calls, because users who are waiting for a reply send no more.
@@ -371,7 +373,7 @@ def _blockage(calls: Calls, horizon: Interval) -> Period | None:
     if not is_large_change(due, min(completed, due)):
         return None
     finding = FAILING if np.any(calls.failed[waiting] == 1) else SLOW
-    return Period(waiting, math.sqrt(due), frozenset({finding}))
+    return UnusualPeriod(waiting, math.sqrt(due), frozenset({finding}))
 
 
 def _is_known_freeze(silence: Interval, calls: Calls, anomalies: Sequence[Interval]) -> bool:
@@ -393,7 +395,9 @@ def _undecided(failed: Numbers, slowness: Numbers, subjects: int) -> list[_Candi
             and np.count_nonzero(values) >= FEWEST_AFFECTED
             and _score(values[known], rise) >= _LEAST_SCORE
         ):
-            return [_Candidate(kind, Period(known[rise], 0.0, frozenset()), Outcome.UNDECIDED)]
+            return [
+                _Candidate(kind, UnusualPeriod(known[rise], 0.0, frozenset()), Conclusion.UNDECIDED)
+            ]
     return []
 
 
@@ -415,7 +419,7 @@ def _interval(calls: Calls, starts: Numbers, horizon: Interval) -> Interval:
     return float(min(first, horizon[0]) if is_opening else first), float(end)
 
 
-def _confirmed_drift(search: Search) -> float:
+def _confirmed_drift(search: PeriodSearch) -> float:
     """Return the total drift if a trend test confirms it, since noise alone can tilt a line."""
     is_known = ~np.isnan(search.slowness)
     change = float(search.drift[is_known][-1]) if is_known.any() else 0.0

@@ -14,7 +14,12 @@ from typing import TYPE_CHECKING, Final
 import numpy as np
 
 from foundation_lab.analytics.analyses.anomalies.backlogs import share_a_queue, slow_ones
-from foundation_lab.analytics.analyses.anomalies.unusual_periods import SLOW, Calls, Period, outside
+from foundation_lab.analytics.analyses.anomalies.unusual_periods import (
+    SLOW,
+    Calls,
+    UnusualPeriod,
+    outside,
+)
 from foundation_lab.analytics.stats.excursions import (
     FEWEST_AFFECTED,
     FEWEST_VALUES,
@@ -49,10 +54,10 @@ _LONG_SUSTAINED: Final = 30
 """The longest backlog after one slow call, and in a busy queue, as multiples of the wait."""
 
 
-def find_slow_tails(calls: Calls, slowness: Numbers, drift: Numbers) -> list[Period]:
+def find_slow_tails(calls: Calls, slowness: Numbers, drift: Numbers) -> list[UnusualPeriod]:
     """Return the periods with a far higher p99, among the calls whose `slowness` is not NaN."""
     slowness = without_drift(slowness, drift, lambda rows: np.array(list(map(_p99, rows))))
-    candidates: list[Period] = []
+    candidates: list[UnusualPeriod] = []
     rest = np.flatnonzero(~np.isnan(slowness))
     for _ in range(_MOST_SCANS):
         evidence, slow = _densest(slowness[rest])
@@ -63,7 +68,7 @@ def find_slow_tails(calls: Calls, slowness: Numbers, drift: Numbers) -> list[Per
         bursts = np.split(rest[slow], np.flatnonzero(gaps > _LONGEST_GAP * mean_gap) + 1)
         score = math.sqrt(2 * evidence)
         candidates += [
-            Period(np.arange(burst[0], burst[-1] + 1), score, frozenset({SLOW}))
+            UnusualPeriod(np.arange(burst[0], burst[-1] + 1), score, frozenset({SLOW}))
             for burst in bursts
             if len(burst) >= FEWEST_AFFECTED
         ]
@@ -72,7 +77,7 @@ def find_slow_tails(calls: Calls, slowness: Numbers, drift: Numbers) -> list[Per
 
 
 def _is_far_higher(
-    period: Period, candidates: list[Period], calls: Calls, slowness: Numbers
+    period: UnusualPeriod, candidates: list[UnusualPeriod], calls: Calls, slowness: Numbers
 ) -> bool:
     """Compare a period's p99 with the baseline, which for a backlog includes other backlogs."""
     inside = slowness[period.calls]

@@ -136,7 +136,7 @@ class Calls:
         return slowness
 
 
-class Period(NamedTuple):
+class UnusualPeriod(NamedTuple):
     """The ascending positions of some calls, and what is unusual about them."""
 
     calls: Numbers
@@ -154,10 +154,10 @@ class Period(NamedTuple):
         return int(self.calls[-1]) + 1
 
 
-class Search(NamedTuple):
+class PeriodSearch(NamedTuple):
     """Periods, which may overlap; each call's `Calls.slowness`; and its steady drift."""
 
-    periods: list[Period]
+    periods: list[UnusualPeriod]
     slowness: Numbers
     drift: Numbers
 
@@ -186,13 +186,13 @@ def drop_nested(calls: pl.DataFrame, groups: Sequence[str]) -> pl.DataFrame:
     return calls.join(enclosing, on=keys, how="anti", nulls_equal=True, maintain_order="left")
 
 
-def find_periods(calls: Calls, most_blocks: int = MOST_BLOCKS) -> Search:
+def find_periods(calls: Calls, most_blocks: int = MOST_BLOCKS) -> PeriodSearch:
     """Search the failures and the typical latency of calls with an outcome, in `Calls.order`."""
     slowness, drift = calls.slowness(calls.has_latency), np.zeros(len(calls))
     if len(calls) < FEWEST_VALUES:
-        return Search([], slowness, drift)
+        return PeriodSearch([], slowness, drift)
     periods = [
-        Period(np.arange(begin, end), score, frozenset({FAILING}))
+        UnusualPeriod(np.arange(begin, end), score, frozenset({FAILING}))
         for begin, end, score in find_excursions(calls.failed, OF_FAILURES, most_blocks)
     ]
     timed = np.flatnonzero(calls.has_latency)
@@ -202,20 +202,20 @@ def find_periods(calls: Calls, most_blocks: int = MOST_BLOCKS) -> Search:
     residuals = without_drift(slowness, drift, row_means)[timed]
     for begin, end, score in find_excursions(residuals, OF_LOGARITHMS, most_blocks):
         periods.append(
-            Period(np.arange(timed[begin], timed[end - 1] + 1), score, frozenset({SLOW}))
+            UnusualPeriod(np.arange(timed[begin], timed[end - 1] + 1), score, frozenset({SLOW}))
         )
     for stall in (*_find_freezes(calls), *_find_releases(calls, timed, residuals)):
         if not any(each.begin < stall.end and stall.begin < each.end for each in periods):
             periods.append(stall)
-    return Search(periods, slowness, drift)
+    return PeriodSearch(periods, slowness, drift)
 
 
-def merge_overlaps(periods: Sequence[Period], reach: float = 0) -> list[Period]:
+def merge_overlaps(periods: Sequence[UnusualPeriod], reach: float = 0) -> list[UnusualPeriod]:
     """Return the periods in their order; those that touch become one.
 
     So do two whose gap is at most the share `reach` of the shorter one.
     """
-    merged: list[Period] = []
+    merged: list[UnusualPeriod] = []
     for period in sorted(periods, key=lambda each: each.begin):
         if not merged or period.begin - merged[-1].end > reach * min(
             len(period.calls), len(merged[-1].calls)
@@ -224,11 +224,11 @@ def merge_overlaps(periods: Sequence[Period], reach: float = 0) -> list[Period]:
             continue
         last = merged[-1]
         both, score = np.union1d(last.calls, period.calls), max(last.score, period.score)
-        merged[-1] = Period(both, score, last.findings | period.findings)
+        merged[-1] = UnusualPeriod(both, score, last.findings | period.findings)
     return merged
 
 
-def outside(periods: Sequence[Period], count: int) -> Numbers:
+def outside(periods: Sequence[UnusualPeriod], count: int) -> Numbers:
     """Return which of so many calls belong to no period."""
     is_outside = np.ones(count, dtype=bool)
     for period in periods:
@@ -239,7 +239,7 @@ def outside(periods: Sequence[Period], count: int) -> Numbers:
 # -- private ---------------------------------------------------------------------------------------
 
 
-def _describe(calls: Calls, periods: Sequence[Period]) -> Iterator[tuple[Any, ...]]:
+def _describe(calls: Calls, periods: Sequence[UnusualPeriod]) -> Iterator[tuple[Any, ...]]:
     """Yield the `COLUMNS` of each period."""
     usual = calls[outside(periods, len(calls)) & ~np.isnan(calls.failed)]
     baseline, usual_errors = _median_and_errors(usual)
@@ -262,7 +262,7 @@ def _median_and_errors(calls: Calls) -> tuple[float | None, float | None]:
     return typical, float(np.mean(calls.failed == 1)) if len(calls) else None
 
 
-def _find_freezes(calls: Calls) -> Iterator[Period]:
+def _find_freezes(calls: Calls) -> Iterator[UnusualPeriod]:
     """Yield the far slower calls during which no other began, although many were due.
 
     If a system with few users freezes, each user has only one slow call.
@@ -279,10 +279,10 @@ def _find_freezes(calls: Calls) -> Iterator[Period]:
             noise = max(float(others.std()), _OF_STALLS.least_noise)
             score = float(slowness[frozen].mean()) * math.sqrt(len(frozen)) / noise
             findings = frozenset(FAILING if failed else SLOW for failed in calls.failed[frozen])
-            yield Period(frozen, score, findings)
+            yield UnusualPeriod(frozen, score, findings)
 
 
-def _find_releases(calls: Calls, numbers: Numbers, slowness: Numbers) -> Iterator[Period]:
+def _find_releases(calls: Calls, numbers: Numbers, slowness: Numbers) -> Iterator[UnusualPeriod]:
     """Yield the far slower calls that ended together, as when a lock is released.
 
     By their starts, they lie among calls of usual length. As with failures, less than 1 % of those
@@ -307,7 +307,7 @@ def _find_releases(calls: Calls, numbers: Numbers, slowness: Numbers) -> Iterato
     ):
         return  # this saves the second search in most groups
     for begin, end, score in find_excursions(values, _OF_STALLS):
-        period = Period(np.sort(numbers[by_end[begin:end]]), score, frozenset({SLOW}))
+        period = UnusualPeriod(np.sort(numbers[by_end[begin:end]]), score, frozenset({SLOW}))
         if end - begin >= OF_FAILURES.least_rise * (period.end - period.begin):
             yield period
 

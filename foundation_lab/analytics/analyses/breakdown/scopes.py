@@ -47,7 +47,7 @@ _OF_THE_NETWORK = frozenset(
 """These events may have the sending of a message as their cause, but are not the sender's."""
 
 
-class Event(NamedTuple):
+class EventRow(NamedTuple):
     """A row of `Recording.events`."""
 
     sequence: int
@@ -82,10 +82,10 @@ class Scopes:
         self._at_ends: dict[int, _Scope | None] = {}
         self._outermost: dict[int, _Scope] = {}
         self._attempts: dict[tuple[int, str, int], list[_Scope]] = defaultdict(list)
-        self.events: dict[int | None, Event] = {
-            event.sequence: event for event in map(Event._make, _rows(recording, origins))
+        self.events: dict[int | None, EventRow] = {
+            event.sequence: event for event in map(EventRow._make, _rows(recording, origins))
         }
-        self.next_events: dict[int | None, Event] = {}
+        self.next_events: dict[int | None, EventRow] = {}
         self._follow(recording)
 
     def node_at(self, event: int | None) -> Node | None:
@@ -187,6 +187,6 @@ def _by_opening_event(nodes: Iterable[Node]) -> dict[int, Node]:
 def _rows(recording: Events, origins: list[int]) -> Iterable[tuple[object, ...]]:
     events = np.flatnonzero(np.isin(origins_of(recording).of_events, origins))
     if (in_memory := recording._in_memory) is not None:
-        return in_memory.spine(Event._fields, events).iter_rows()
+        return in_memory.spine(EventRow._fields, events).iter_rows()
     is_wanted = pl.col("sequence").is_in(pl.Series(events).implode())
-    return recording.lazy().select(Event._fields).filter(is_wanted).collect().iter_rows()
+    return recording.lazy().select(EventRow._fields).filter(is_wanted).collect().iter_rows()

@@ -13,7 +13,7 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.analytics.analyses.breakdown.worker_waits import passed_to_jobs
-from foundation_lab.analytics.utilisation.history import Capacities, History, Integral, Steps
+from foundation_lab.analytics.utilisation.history import Capacities, Integral, Steps, UsageHistory
 from foundation_lab.analytics.utilisation.reading import Usage
 from foundation_lab.measures.items import ROUNDING
 from foundation_lab.recording.cache.remembered import once_per_run
@@ -116,7 +116,7 @@ def hedge_delays(recording: Events) -> pl.DataFrame:
 # -- Capacity --------------------------------------------------------------------------------------
 
 
-def _for_slots(recording: Events, history: History) -> pl.DataFrame:
+def _for_slots(recording: Events, history: UsageHistory) -> pl.DataFrame:
     spans = history.spans.take((history.spans.phase != HOLDING) & (history.spans.length > 0))
     services = pl.Series([resource.service for resource in history.resources], dtype=pl.String)
     # The spans of an event loop do not identify their call, so `_for_threads` is used if possible.
@@ -156,7 +156,7 @@ def _for_cores(recording: Events) -> pl.DataFrame:
     )
 
 
-def _for_shared_slots(history: History) -> pl.DataFrame:
+def _for_shared_slots(history: UsageHistory) -> pl.DataFrame:
     """Return the time that each request to a `ProcessorSharing` backend lost to the others."""
     is_shared = [each.is_shared and each.kind == "backend" for each in history.resources]
     if not any(is_shared):

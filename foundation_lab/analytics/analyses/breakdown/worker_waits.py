@@ -21,11 +21,11 @@ from foundation_lab.recording.causes.origins import NO_EVENT, origins_of
 from foundation_lab.telemetry.resource_facts import CUSTOM_SERVICE, HOLDING
 
 if TYPE_CHECKING:
-    from foundation_lab.analytics.utilisation.history import History
+    from foundation_lab.analytics.utilisation.history import UsageHistory
     from foundation_lab.recording.events import Events
 
 
-def passed_to_jobs(recording: Events, history: History, waits: pl.DataFrame) -> pl.DataFrame:
+def passed_to_jobs(recording: Events, history: UsageHistory, waits: pl.DataFrame) -> pl.DataFrame:
     """Return a copy of each worker's wait for every job that it held.
 
     The copy has an `event` of that job, and the name of the custom service in `held_by`.
@@ -69,7 +69,7 @@ def passed_to_jobs(recording: Events, history: History, waits: pl.DataFrame) -> 
     return loose[matched["place"]].with_columns(matched.drop("place")).drop("worker")
 
 
-def _holds(history: History, actors: Actors) -> pl.DataFrame:
+def _holds(history: UsageHistory, actors: Actors) -> pl.DataFrame:
     """Return the times, the worker and the service of each hold, and an `event` of its job."""
     spans = history.spans
     is_of_job = np.array([each.kind == CUSTOM_SERVICE for each in history.resources])

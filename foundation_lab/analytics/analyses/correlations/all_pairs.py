@@ -14,7 +14,7 @@ from foundation_lab.analytics.analyses.correlations.correlation_significance imp
     SIGNIFICANT,
     Significance,
 )
-from foundation_lab.analytics.analyses.correlations.evidence import Evidence, Series
+from foundation_lab.analytics.analyses.correlations.evidence import MetricSeries, RunCorrelations
 from foundation_lab.analytics.analyses.correlations.pairs import PAIRS, table_of_pairs
 from foundation_lab.analytics.series.grid import METRIC
 from foundation_lab.analytics.toolkit import NUMBER
@@ -30,14 +30,14 @@ _EXACT: Final = 0.9999
 idle share is from the busy one."""
 
 
-def compare_all(compared: Compared, max_lag: float | None) -> Evidence:
+def compare_all(compared: Compared, max_lag: float | None) -> RunCorrelations:
     """Return the correlations of all pairs of some series."""
     series = {}
     for column in compared.series:
         name, values = column.name, column.cast(pl.Float64).to_numpy()
         unit = compared.units.get(name, NUMBER)
-        series[name] = Series(name, name, "value", METRIC, unit, values, np.isfinite(values))
-    return Evidence(series, _all_pairs(compared, max_lag))
+        series[name] = MetricSeries(name, name, "value", METRIC, unit, values, np.isfinite(values))
+    return RunCorrelations(series, _all_pairs(compared, max_lag))
 
 
 def lag_steps(max_lag: float | None, window: float, windows: int) -> int:

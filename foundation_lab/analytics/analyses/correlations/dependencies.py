@@ -41,7 +41,7 @@ from foundation_lab.recording.work.kinds import (
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection
 
-    from foundation_lab.analytics.analyses.correlations.evidence import Evidence
+    from foundation_lab.analytics.analyses.correlations.evidence import RunCorrelations
     from foundation_lab.analytics.toolkit import Label
 
 _FELT_BY_CALLERS: Final = (
@@ -56,7 +56,7 @@ _FELT_BY_CALLERS: Final = (
 
 
 def direct_pairs(
-    data: object, evidence: Evidence, stream_of: Callable[[str], str]
+    data: object, evidence: RunCorrelations, stream_of: Callable[[str], str]
 ) -> set[tuple[str, str]]:
     """Return the strong but insignificant pairs of a stream and a service that it waited for."""
     if not isinstance(data, Events):

@@ -40,7 +40,7 @@ _METRICS: Final = {
 """Maps the measures of `time_series` to their names in results, where the two differ."""
 
 
-class Series(NamedTuple):
+class MetricSeries(NamedTuple):
     """One `metric` of a `subject` in each window, with NaN for gaps. Pairs refer to it by `name`.
 
     A dataframe column is measured separately for each stream, and can explain only that `owner`.
@@ -60,7 +60,7 @@ class Series(NamedTuple):
     is_of_own_calls: bool = False
 
     @classmethod
-    def of(cls, rows: pl.DataFrame) -> Series:
+    def of(cls, rows: pl.DataFrame) -> MetricSeries:
         """Build a series from its rows in `time_series`."""
         name, subject, measure, role, unit = (
             rows[column][0] for column in ("series", "subject", "measure", "role", "unit")
@@ -99,7 +99,7 @@ class Series(NamedTuple):
 
 
 @dataclass(frozen=True)
-class Evidence:
+class RunCorrelations:
     """The correlations in one run.
 
     Attributes:
@@ -114,7 +114,7 @@ class Evidence:
         parts: For each stream of journeys, the streams that its journeys consist of.
     """
 
-    series: Mapping[str, Series]
+    series: Mapping[str, MetricSeries]
     pairs: pl.DataFrame
     degradations: Mapping[str, float] = field(default_factory=dict)
     origins: Mapping[str, Counter[str | None]] = field(default_factory=dict)

@@ -20,7 +20,7 @@ import polars as pl
 
 from foundation_lab.analytics.analyses.correlations.evidence import (
     LATENCIES,
-    Series,
+    MetricSeries,
     level_constant,
 )
 from foundation_lab.analytics.analyses.correlations.stream_pairs import is_sustained
@@ -34,7 +34,7 @@ from foundation_lab.recording.missing_data.unknown_outcomes import HAS_FAILED
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterator, Mapping
 
-    from foundation_lab.analytics.analyses.correlations.evidence import Evidence
+    from foundation_lab.analytics.analyses.correlations.evidence import RunCorrelations
     from foundation_lab.analytics.series.grid import Grid
     from foundation_lab.analytics.stats.floats import Numbers
     from foundation_lab.recording.events import Events
@@ -64,7 +64,7 @@ def self_times(tree: SpanTree, work: pl.DataFrame) -> tuple[pl.DataFrame, pl.Dat
 
 def main_self_times(
     tree: SpanTree, stream: str, work: pl.DataFrame, grid: Grid, degraded: Collection[str]
-) -> Iterator[Series]:
+) -> Iterator[MetricSeries]:
     """Yield the self time that accounts for most of a stream's latency changes.
 
     That may be only the queue in front of a slow call. So the largest of the other `degraded` spans
@@ -87,9 +87,11 @@ def main_self_times(
         by_stage[own["stage"][0]] = min(means, key=covariance)
     first, *others = sorted(by_stage, key=lambda name: -covariance(by_stage[name]))
 
-    def series_of(stage: str) -> Series:
+    def series_of(stage: str) -> MetricSeries:
         name, values = f"self time of {stage} in {stream}", level_constant(by_stage[stage])
-        return Series(name, stage, "self_time", SERVICE, SECONDS, values, counts, owner=stream)
+        return MetricSeries(
+            name, stage, "self_time", SERVICE, SECONDS, values, counts, owner=stream
+        )
 
     yield series_of(first)
     for series in (series_of(stage) for stage in others if stage in degraded):
@@ -98,7 +100,9 @@ def main_self_times(
             return
 
 
-def with_directions(evidence: Evidence, tree: SpanTree, spans: Mapping[str, str]) -> Evidence:
+def with_directions(
+    evidence: RunCorrelations, tree: SpanTree, spans: Mapping[str, str]
+) -> RunCorrelations:
     """Add which stream waits for which, given the span name of each stream."""
     streams: dict[str, set[str]] = {}
     for stream, span in spans.items():

@@ -20,7 +20,7 @@ from foundation_lab.analytics.streams.significance import mean_effect
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from foundation_lab.analytics.analyses.correlations.evidence import Evidence
+    from foundation_lab.analytics.analyses.correlations.evidence import RunCorrelations
 
 POOLED: Final = {
     **dict.fromkeys(("first", "second"), pl.String),
@@ -41,7 +41,7 @@ _NEARLY_ONE: Final = 1 - 1e-9
 """Fisher's z of a perfect correlation is infinite."""
 
 
-def pooled(settings: Sequence[Sequence[Evidence]]) -> list[pl.DataFrame]:
+def pooled(settings: Sequence[Sequence[RunCorrelations]]) -> list[pl.DataFrame]:
     """Return the `POOLED` pairs for each setting, corrected for the total number of tests."""
     tables = [_of_setting([run.pairs for run in runs]) for runs in settings]
     tests = sum(table["p_value"].count() for table in tables)

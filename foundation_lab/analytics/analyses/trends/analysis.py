@@ -5,16 +5,16 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Final
 
 from foundation_lab.analytics.analyses.trends import wording
-from foundation_lab.analytics.analyses.trends.findings import Finding, Trends, find_trends
+from foundation_lab.analytics.analyses.trends.findings import TrendFinding, Trends, find_trends
 from foundation_lab.analytics.analyses.trends.history import (
     ERROR_RATE,
-    History,
-    Subject,
     Topic,
+    TrendHistory,
+    TrendSubject,
     histories_of,
     replicates,
 )
-from foundation_lab.analytics.stats.decision import Outcome
+from foundation_lab.analytics.stats.decision import Conclusion
 from foundation_lab.analytics.streams.unfinished import Unfinished
 from foundation_lab.analytics.toolkit import (
     ROW_UNIT,
@@ -33,7 +33,7 @@ from foundation_lab.analytics.toolkit import (
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from foundation_lab.analytics.analyses.trends.change import Change
+    from foundation_lab.analytics.analyses.trends.change import TrendChange
     from foundation_lab.analytics.toolkit import Analysis, Label, Source, Survey
 
 _CONFIDENCE: Final = 0.95
@@ -50,20 +50,21 @@ _COLUMNS: Final = {
 }
 
 
-def examine(source: Source) -> dict[Label, History]:
+def examine(source: Source) -> dict[Label, TrendHistory]:
     """Return the windowed metrics of each subject."""
     source.require_times()
     subjects, unfinished = {}, _unfinished_by_subject(source)
     for one in source.subjects:
         label = one.label
         topic = Topic(label.name, label.quantity, label.unit, source.scope.write)
-        subjects[label] = Subject(topic, one.work, unfinished.get(label, Unfinished()))
+        subjects[label] = TrendSubject(topic, one.work, unfinished.get(label, Unfinished()))
     histories = histories_of(list(subjects.values()), source.scope.period, source.scope.backdrop)
     return dict(zip(subjects, histories, strict=True))
 
 
 def conclude(
-    survey: Survey[dict[Label, History]], confirm: Callable[[list[Finding]], Finding | None]
+    survey: Survey[dict[Label, TrendHistory]],
+    confirm: Callable[[list[TrendFinding]], TrendFinding | None],
 ) -> Analysis:
     """Return a row for each subject and each error rate that changed, largest change first.
 
@@ -80,9 +81,9 @@ def conclude(
         curves.append(_curve(found, variant.name))
     headline, outcome = wording.headline(trends), trends.outcome
     growing = [one for one in survey.leftovers if one.work.is_growing]
-    if growing and outcome is Outcome.NOT_FOUND:  # no row belongs to it, as with `by="service"`
+    if growing and outcome is Conclusion.NOT_FOUND:  # no row belongs to it, as with `by="service"`
         headline += f", but {growing_backlog(growing[0].name, where_it_grows(growing))}"
-        outcome = Outcome.UNDECIDED
+        outcome = Conclusion.UNDECIDED
     elif growing and survey.is_sweep and not (trends.rows and trends.lead.has_backlog):
         headline += f"; {growing_backlog(growing[0].name, where_it_grows(growing))}"
     footer = on_durations(row.label for row in rows)
@@ -105,7 +106,7 @@ def conclude(
     )
 
 
-def judge(survey: Survey[dict[Label, History]]) -> Trends:
+def judge(survey: Survey[dict[Label, TrendHistory]]) -> Trends:
     """Combine the seeds of each subject, and rank the trends."""
     subjects = list(survey.by_subject(dict))
     trends = find_trends(
@@ -127,13 +128,13 @@ def _unfinished_by_subject(source: Source) -> dict[Label, Unfinished]:
     return {label: of_stream.get(label.key[:1], Unfinished()) for label in labels}
 
 
-def _values(found: Finding, change: Change) -> dict[str, Any]:
+def _values(found: TrendFinding, change: TrendChange) -> dict[str, Any]:
     shape = None if found.p_value is None or found.has_backlog else change.shape.value
     verdict = {"metric": found.metric, "shape": shape, "outcome": found.outcome.value}
     return change._asdict() | verdict
 
 
-def _curve(found: Finding, variant: str) -> Curve:
+def _curve(found: TrendFinding, variant: str) -> Curve:
     band = found.band(_CONFIDENCE) if len(found.seeds) > 1 else None
     times, values = found.windows.middles, found.windows.values
     curve = Curve(wording.subject(found), variant, found.unit, times, values, band, found.fitted)

@@ -27,7 +27,7 @@ OUTLIER: Final = 3
 """An outlier exceeds the fitted shape, or the 90th percentile of the windows, by this factor."""
 
 
-class Windows(NamedTuple):
+class WindowMeans(NamedTuple):
     """The window `edges`, with the mean start time and the metric of the work in each window."""
 
     edges: Numbers
@@ -40,7 +40,7 @@ class Windows(NamedTuple):
         return np.asarray((self.edges[:-1] + self.edges[1:]) / 2)
 
 
-class Change(NamedTuple):
+class TrendChange(NamedTuple):
     """How a metric changed.
 
     Attributes:
@@ -69,7 +69,7 @@ class Change(NamedTuple):
         return self.fit.p_value if self.fit else 1.0
 
 
-def raised_ending(windows: Windows, floors: Numbers, measure: Measure) -> Change | None:
+def raised_ending(windows: WindowMeans, floors: Numbers, measure: Measure) -> TrendChange | None:
     """Return an untested step if the final windows are elevated and never recover.
 
     They count as elevated if they are all outliers, or if they cover at least half of the run and
@@ -88,7 +88,7 @@ def raised_ending(windows: Windows, floors: Numbers, measure: Measure) -> Change
     span = known[raised[0]], known[-1] + 1
     start, end = windows.edges[list(span)].tolist()
     baseline, value = measure([(0, span[0]), span])
-    return Change(Shape.STEP, start, end, baseline, value) if value > baseline else None
+    return TrendChange(Shape.STEP, start, end, baseline, value) if value > baseline else None
 
 
 def _raised_from(
@@ -105,11 +105,11 @@ def _raised_from(
     return list(compress(firsts, least[firsts] > factor * usual))
 
 
-def change_of(fit: Fit | None, windows: Windows, measure: Measure) -> Change:
-    """Convert a fit to a `Change`."""
+def change_of(fit: Fit | None, windows: WindowMeans, measure: Measure) -> TrendChange:
+    """Convert a fit to a `TrendChange`."""
     if fit is None:
         (level,) = measure([(0, WINDOWS)])
-        return Change(Shape.FLAT, windows.edges[0], windows.edges[-1], level, level)
+        return TrendChange(Shape.FLAT, windows.edges[0], windows.edges[-1], level, level)
     known = np.flatnonzero(np.isfinite(fit.curve))
     curve, values, count = fit.curve[known], windows.values[known], len(known)
     sign = np.sign(fit.levels[known[curve.argmax()]] - fit.levels[known[curve.argmin()]])
@@ -137,4 +137,4 @@ def change_of(fit: Fit | None, windows: Windows, measure: Measure) -> Change:
     if not sign * (value - baseline) > 0:  # the measured values contradict the fit
         return change_of(None, windows, measure)
     start, end = windows.edges[list(during)].tolist()
-    return Change(fit.shape, start, end, baseline, value, slope, len(peaks), fit)
+    return TrendChange(fit.shape, start, end, baseline, value, slope, len(peaks), fit)

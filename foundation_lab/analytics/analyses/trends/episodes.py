@@ -14,7 +14,7 @@ from foundation_lab.analytics.stats.short_arrays import spans_of
 
 if TYPE_CHECKING:
     from foundation_lab.analytics.analyses.trends.change import Span
-    from foundation_lab.analytics.analyses.trends.fitting import Signal
+    from foundation_lab.analytics.analyses.trends.fitting import WindowedMetric
     from foundation_lab.analytics.stats.floats import Numbers
 
 _SAME_HEIGHT: Final = 0.2
@@ -60,7 +60,9 @@ def with_own_heights(levels: Numbers, values: Numbers, baseline: float) -> Numbe
     return np.asarray(np.where(factors[nearest] < 1, baseline + drawn * factors[nearest], levels))
 
 
-def unfitted(levels: Numbers, values: Numbers, is_far_above: Numbers, signal: Signal) -> list[Span]:
+def unfitted(
+    levels: Numbers, values: Numbers, is_far_above: Numbers, signal: WindowedMetric
+) -> list[Span]:
     """Return the stretches that clearly rise above a fitted line, as incidents of their own.
 
     `is_far_above` flags the windows in which the difference would matter. A stretch that holds most

@@ -10,9 +10,9 @@ import numpy as np
 
 from foundation_lab.analytics.analyses.trends.change import (
     OUTLIER,
-    Change,
     Span,
-    Windows,
+    TrendChange,
+    WindowMeans,
     change_of,
 )
 from foundation_lab.analytics.analyses.trends.episodes import unfitted, with_own_heights
@@ -22,10 +22,10 @@ from foundation_lab.analytics.analyses.trends.fitting import (
     fit_shape,
     mean_of_seeds,
 )
-from foundation_lab.analytics.analyses.trends.history import ERROR_RATE, History, Topic, pooled
+from foundation_lab.analytics.analyses.trends.history import ERROR_RATE, Topic, TrendHistory, pooled
 from foundation_lab.analytics.analyses.trends.templates import Shape
 from foundation_lab.analytics.stats.decision import (
-    Outcome,
+    Conclusion,
     is_large_change,
     is_large_change_of_share,
 )
@@ -59,7 +59,7 @@ _WIDER_TAIL: Final = 1.2
 """A percentile's rise must also show in one with this much more work beyond it, as p40 for p50."""
 
 
-class Episode(NamedTuple):
+class PeriodValue(NamedTuple):
     """A period, and the value of a metric in it."""
 
     start: float
@@ -67,7 +67,7 @@ class Episode(NamedTuple):
     value: float
 
 
-class Finding(NamedTuple):
+class TrendFinding(NamedTuple):
     """The trend in one metric of a stream or series.
 
     Attributes:
@@ -83,13 +83,13 @@ class Finding(NamedTuple):
     """
 
     group: int
-    seeds: Sequence[History]
+    seeds: Sequence[TrendHistory]
     metric: str
-    windows: Windows
-    change: Change
+    windows: WindowMeans
+    change: TrendChange
     p_value: float | None
     affected: int = 0
-    outcome: Outcome = Outcome.UNDECIDED
+    outcome: Conclusion = Conclusion.UNDECIDED
     has_backlog: bool = False
 
     @property
@@ -121,7 +121,7 @@ class Finding(NamedTuple):
     @property
     def fitted(self) -> Numbers | None:
         """The fitted value in each window, if a shape was found."""
-        is_shown = self.outcome is Outcome.FOUND and not self.affected
+        is_shown = self.outcome is Conclusion.FOUND and not self.affected
         return self.levels if is_shown else None
 
     @property
@@ -145,7 +145,7 @@ class Finding(NamedTuple):
         return levels
 
     @property
-    def episodes(self) -> list[Episode]:
+    def episodes(self) -> list[PeriodValue]:
         """The further rises that the fitted line leaves out, highest first."""
         if (levels := self.fitted) is None:
             return []
@@ -163,7 +163,7 @@ class Finding(NamedTuple):
             is_rare = self.metric == ERROR_RATE and value * count < _FEWEST_FAILURES
             is_rise = self._is_rise(np.nanmin(levels[first:last]), value, slice(first, last))
             if is_rise and not is_rare and self.outlier not in range(first, last):
-                found.append(Episode(edges[first], edges[last], value))
+                found.append(PeriodValue(edges[first], edges[last], value))
         return sorted(found, key=lambda episode: -episode.value)
 
     def _is_rise(self, level: float, value: float, windows: slice) -> bool:
@@ -225,21 +225,21 @@ class Trends(NamedTuple):
     Attributes:
         rows: For each stream, the latency metric that changed most, plus the error rate if it
             changed. The largest change comes first, and streams with too little data come last.
-        outliers: The metrics with a `Finding.outlier` that no row explains.
+        outliers: The metrics with a `TrendFinding.outlier` that no row explains.
         echoes: The rises in flat streams during an incident that another stream shows.
     """
 
-    rows: list[Finding]
-    outliers: list[Finding]
-    echoes: Sequence[Finding] = ()
+    rows: list[TrendFinding]
+    outliers: list[TrendFinding]
+    echoes: Sequence[TrendFinding] = ()
 
     @property
-    def outcome(self) -> Outcome:
+    def outcome(self) -> Conclusion:
         """The outcome of the first row."""
-        return self.rows[0].outcome if self.rows else Outcome.UNDECIDED
+        return self.rows[0].outcome if self.rows else Conclusion.UNDECIDED
 
     @property
-    def lead(self) -> Finding:
+    def lead(self) -> TrendFinding:
         """The row for the headline: the first, unless it is a gain and harm is just as certain."""
         alike = (row for row in self.rows if row.outcome is self.outcome)
         return next((row for row in alike if not row.is_gain), self.rows[0])
@@ -250,7 +250,7 @@ class Trends(NamedTuple):
         return self._replace(rows=rows)
 
 
-def find_trends(groups: Sequence[Sequence[History]], confidence: float = 0.95) -> Trends:
+def find_trends(groups: Sequence[Sequence[TrendHistory]], confidence: float = 0.95) -> Trends:
     """Find the trends in a set of streams. Each group has the independent seeds of one stream."""
     tested = [
         [_tested(group, seeds, metric, confidence) for metric in seeds[0].tracks]
@@ -266,19 +266,21 @@ def find_trends(groups: Sequence[Sequence[History]], confidence: float = 0.95) -
         changed = [found for found in errors if found.change.shape is not Shape.FLAT]
         rows += [_with_backlog(latency, has_error_trend=bool(changed)), *changed]
         outliers += [found for found in (*errors, latency) if found.outlier is not None]
-        if latency.outcome is Outcome.NOT_FOUND:
+        if latency.outcome is Conclusion.NOT_FOUND:
             dismissed += [
                 found
                 for found in own
                 if found.metric != ERROR_RATE and _has_peak(found, confidence)
             ][:1]
     outliers.sort(key=lambda found: found.metric != ERROR_RATE)
-    incidents = [row for row in rows if row.outcome is Outcome.FOUND and _has_peak(row, confidence)]
+    incidents = [
+        row for row in rows if row.outcome is Conclusion.FOUND and _has_peak(row, confidence)
+    ]
     echoes = [found for found in dismissed if any(_coincide(found, row) for row in incidents)]
     return Trends(sorted(rows, key=_rank), outliers, echoes)
 
 
-def _has_peak(found: Finding, confidence: float) -> bool:
+def _has_peak(found: TrendFinding, confidence: float) -> bool:
     """Return whether a metric has one large, temporary rise that is significant on its own."""
     change = found.change
     is_significant = found.p_value is not None and found.p_value < 1 - confidence
@@ -286,7 +288,7 @@ def _has_peak(found: Finding, confidence: float) -> bool:
     return has_risen and _is_large(found.metric, change.baseline, change.value, found.seeds)
 
 
-def _coincide(first: Finding, second: Finding) -> bool:
+def _coincide(first: TrendFinding, second: TrendFinding) -> bool:
     """Return whether two peaks overlap for most of their time.
 
     A busy queue has peaks by chance, but seldom just when another stream has a significant one.
@@ -297,16 +299,18 @@ def _coincide(first: Finding, second: Finding) -> bool:
     return first.topic.variant == second.topic.variant and 2 * shared > longer
 
 
-def _tested(group: int, seeds: Sequence[History], metric: str, confidence: float) -> Finding:
+def _tested(
+    group: int, seeds: Sequence[TrendHistory], metric: str, confidence: float
+) -> TrendFinding:
     tracks = [seed.tracks[metric] for seed in seeds]
-    windows = Windows(*map(_mean, zip(*(track.windows for track in tracks), strict=True)))
+    windows = WindowMeans(*map(_mean, zip(*(track.windows for track in tracks), strict=True)))
     signal = tracks[0].signal._replace(
         values=np.vstack([track.signal.values for track in tracks]),
         halves=np.vstack([track.signal.halves for track in tracks]),
         counts=np.vstack([track.signal.counts for track in tracks]),
         faults=frozenset.intersection(*(track.signal.faults for track in tracks)),
     )
-    found = partial(Finding, group, seeds, metric, windows)
+    found = partial(TrendFinding, group, seeds, metric, windows)
     has_enough = np.isfinite(signal.values).sum(axis=1).max() >= FEWEST_WINDOWS
     if len(seeds) == 1:
         return found(tracks[0].change, tracks[0].change.p_value if has_enough else None)
@@ -326,7 +330,7 @@ def _tested(group: int, seeds: Sequence[History], metric: str, confidence: float
     return found(common, p_value if has_enough else None)
 
 
-def _pooled_in(seeds: Sequence[History], metric: str, spans: Sequence[Span]) -> list[float]:
+def _pooled_in(seeds: Sequence[TrendHistory], metric: str, spans: Sequence[Span]) -> list[float]:
     return [pooled(seeds, metric, span) for span in spans]
 
 
@@ -334,7 +338,7 @@ def _mean(rows: Sequence[Numbers]) -> Numbers:
     return mean_of_seeds(np.array(rows))
 
 
-def _most_common(changes: Sequence[Change]) -> list[Change]:
+def _most_common(changes: Sequence[TrendChange]) -> list[TrendChange]:
     """Return the largest set of clear changes that agree in shape and majority direction."""
     clear = [change for change in changes if change.p_value < CLEAR]
     sign = np.sign(sum(np.sign(change.value - change.baseline) for change in clear))
@@ -342,7 +346,7 @@ def _most_common(changes: Sequence[Change]) -> list[Change]:
     return max(([change for change in clear if change.shape is shape] for shape in Shape), key=len)
 
 
-def _are_unrelated(changes: Sequence[Change], common: Change) -> bool:
+def _are_unrelated(changes: Sequence[TrendChange], common: TrendChange) -> bool:
     """Return whether separate per-seed fits explain far more than one common fit."""
     own = sum(change.fit.score for change in changes if change.fit)
     return common.fit is None or own > 1.5 * common.fit.score
@@ -355,46 +359,46 @@ def _chance_of(affected: int, seeds: int) -> float:
     return float(bdtrc(affected - 1, seeds, _FALSE_ALARMS))
 
 
-def _judged(found: Finding, tests: int, *, is_significant: bool) -> Finding:
+def _judged(found: TrendFinding, tests: int, *, is_significant: bool) -> TrendFinding:
     if found.p_value is None:
         return found
     if found.staircase:  # it has passed a stricter test, even if no single shape fits
-        return found._replace(outcome=Outcome.FOUND)
+        return found._replace(outcome=Conclusion.FOUND)
     change = found.change
     is_latency_peak = change.peaks == 1 and found.topic.quantity and found.metric != ERROR_RATE
     if is_latency_peak and found.size < OF_LOGARITHMS.huge_rise:
         is_significant &= change.p_value * tests < CLEAR  # a busy queue has such peaks by chance
     is_suspect = change.shape is not Shape.TEMPORARY and change.p_value * tests < _SUSPECT
     is_large = is_suspect and _is_large(found.metric, change.baseline, change.value, found.seeds)
-    outcome = Outcome.of(is_significant=is_significant, is_large=is_large)
-    return _by_ending(found) if outcome is Outcome.NOT_FOUND else found._replace(outcome=outcome)
+    outcome = Conclusion.of(is_significant=is_significant, is_large=is_large)
+    return _by_ending(found) if outcome is Conclusion.NOT_FOUND else found._replace(outcome=outcome)
 
 
-def _by_ending(found: Finding) -> Finding:
+def _by_ending(found: TrendFinding) -> TrendFinding:
     """Classify a metric with no significant shape as flat, unless most seeds end degraded."""
     seeds, metric = found.seeds, found.metric
     endings = [ending for seed in seeds if (ending := _large_ending(seed, metric))]
     if 2 * len(endings) > len(seeds):
         typical = sorted(endings, key=lambda ending: ending.value)[len(endings) // 2]
         affected = len(endings) if len(seeds) > 1 else 0
-        return found._replace(change=typical, affected=affected, outcome=Outcome.UNDECIDED)
+        return found._replace(change=typical, affected=affected, outcome=Conclusion.UNDECIDED)
     flat = change_of(None, found.windows, partial(_pooled_in, seeds, metric))
     may_hide_rise = 2 * sum(seed.backlog is not Backlog.NONE for seed in seeds) > len(seeds)
-    outcome = Outcome.UNDECIDED if may_hide_rise else Outcome.NOT_FOUND
+    outcome = Conclusion.UNDECIDED if may_hide_rise else Conclusion.NOT_FOUND
     return found._replace(change=flat, affected=0, outcome=outcome)
 
 
-def _with_backlog(latency: Finding, *, has_error_trend: bool) -> Finding:
+def _with_backlog(latency: TrendFinding, *, has_error_trend: bool) -> TrendFinding:
     """Withhold the verdict "flat" if the work that would show a rise is still in a backlog."""
     unfinished = Unfinished.pooled([seed.unfinished for seed in latency.seeds])
     has_shape = latency.p_value is not None and latency.change.shape is not Shape.FLAT
     is_reported = has_shape or (has_error_trend and unfinished.is_mostly_stuck)
     if is_reported or not unfinished.is_growing:
         return latency
-    return latency._replace(outcome=Outcome.UNDECIDED, has_backlog=True)
+    return latency._replace(outcome=Conclusion.UNDECIDED, has_backlog=True)
 
 
-def _large_ending(seed: History, metric: str) -> Change | None:
+def _large_ending(seed: TrendHistory, metric: str) -> TrendChange | None:
     track = seed.tracks[metric]
     if (ending := track.ending) is None or not (metric == ERROR_RATE or seed.wait_scale):
         return ending
@@ -404,7 +408,7 @@ def _large_ending(seed: History, metric: str) -> Change | None:
     return ending if metric != ERROR_RATE or failures >= _FEWEST_FAILURES else None
 
 
-def _is_large(metric: str, before: float, after: float, seeds: Sequence[History]) -> bool:
+def _is_large(metric: str, before: float, after: float, seeds: Sequence[TrendHistory]) -> bool:
     if metric == ERROR_RATE:
         return is_large_change_of_share(before, after)
     scale = max(seed.wait_scale for seed in seeds)
@@ -412,12 +416,12 @@ def _is_large(metric: str, before: float, after: float, seeds: Sequence[History]
     return has_ratio and is_large_change(before + scale, after + scale)
 
 
-def _moved_most(latencies: Sequence[Finding]) -> Finding:
+def _moved_most(latencies: Sequence[TrendFinding]) -> TrendFinding:
     typical, first = latencies[0], min(latencies, key=_rank)
     is_alike = typical.outcome is first.outcome and first.size < typical.size + TAIL_LEAD
     return typical if is_alike else first
 
 
-def _rank(found: Finding) -> tuple[bool, int, float]:
+def _rank(found: TrendFinding) -> tuple[bool, int, float]:
     is_untested = found.p_value is None and not found.has_backlog
-    return is_untested, list(Outcome).index(found.outcome), -found.size
+    return is_untested, list(Conclusion).index(found.outcome), -found.size

@@ -69,7 +69,7 @@ _ROUNDING: Final = 1e-9
 """Smaller relative differences are floating-point noise. It also guards divisions by zero."""
 
 
-class Signal(NamedTuple):
+class WindowedMetric(NamedTuple):
     """A windowed metric, with one row per seed.
 
     Attributes:
@@ -88,7 +88,7 @@ class Signal(NamedTuple):
     is_rate: bool = False
     faults: frozenset[tuple[float, float]] = frozenset()
 
-    def without(self, windows: Numbers) -> Signal:
+    def without(self, windows: Numbers) -> WindowedMetric:
         """Return a copy in which the flagged windows are NaN."""
         return self._replace(values=np.where(windows, np.nan, self.values))
 
@@ -116,7 +116,7 @@ class Fit(NamedTuple):
         return math.erfc(math.sqrt(max(self.score, 0) / 2))
 
 
-def fit_shape(signal: Signal) -> Fit | None:
+def fit_shape(signal: WindowedMetric) -> Fit | None:
     """Return the best shape, ignoring spikes and warm-up, or ``None`` if nothing varies."""
     if np.isfinite(signal.values).sum() < FEWEST_WINDOWS:  # such as the p99 of a sparse stream
         return None
@@ -181,7 +181,7 @@ def _is_warm_up(fit: Fit) -> bool:
     return bool(is_early and (last < first or fit.score < _COLLAPSE * len(fit.effects)))
 
 
-def _underlying_trend(signal: Signal, peaks: Fit) -> Fit | None:
+def _underlying_trend(signal: WindowedMetric, peaks: Fit) -> Fit | None:
     """Return a gradual change, such as a leak, that an incident or a daily cycle would hide."""
     is_peak = peaks.curve > 0.5
     if len(spans_of(is_peak)) > 1:
@@ -196,7 +196,7 @@ def _underlying_trend(signal: Signal, peaks: Fit) -> Fit | None:
     return rest if np.sum((rest.curve > 0) & (rest.curve < 1)) >= WINDOWS / 3 else None
 
 
-def _best_fit(signal: Signal) -> Fit | None:
+def _best_fit(signal: WindowedMetric) -> Fit | None:
     """Fit on the linear and the logarithmic scale, and keep the more likely result."""
     signal = signal.without(np.isnan(mean_of_seeds(signal.values)))
     has_enough = np.isfinite(signal.values).sum(axis=1) >= FEWEST_WINDOWS

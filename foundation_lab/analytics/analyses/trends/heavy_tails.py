@@ -12,7 +12,7 @@ from foundation_lab.analytics.analyses.trends.templates import LINE_PENALTY, Sha
 from foundation_lab.analytics.stats.floats import rescaled
 
 if TYPE_CHECKING:
-    from foundation_lab.analytics.analyses.trends.change import Change
+    from foundation_lab.analytics.analyses.trends.change import TrendChange
     from foundation_lab.analytics.stats.floats import Numbers
 
 _HEAVY: Final = 1.5
@@ -26,7 +26,7 @@ def has_heavy_tail(values: Numbers) -> bool:
     return bool(high > low and values.std() > _HEAVY * (high - low))
 
 
-def tested_by_ranks(change: Change, values: Numbers) -> Change:
+def tested_by_ranks(change: TrendChange, values: Numbers) -> TrendChange:
     """Raise the score of a gradual change to that of a line through the ranks of all values.
 
     Ranks are less noisy than medians, and are numerous enough to tell a drift from slow noise.

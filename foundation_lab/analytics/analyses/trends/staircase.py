@@ -17,7 +17,7 @@ import numpy as np
 from numpy.lib.stride_tricks import sliding_window_view
 from numpy.polynomial.legendre import legvander
 
-from foundation_lab.analytics.analyses.trends.change import Change, Windows
+from foundation_lab.analytics.analyses.trends.change import TrendChange, WindowMeans
 from foundation_lab.analytics.analyses.trends.fitting import averages, likelihood_of
 from foundation_lab.analytics.analyses.trends.templates import WINDOWS, Shape
 from foundation_lab.analytics.stats.short_arrays import row_medians
@@ -38,13 +38,13 @@ _SPIKE: Final = 2  # times the difference that nine in ten neighbours stay withi
 class Staircase(NamedTuple):
     """The steps in time order, the drift between them if any, and the fitted line."""
 
-    steps: list[Change]
-    drift: Change | None
+    steps: list[TrendChange]
+    drift: TrendChange | None
     times: Numbers
     levels: Numbers
 
     @property
-    def changes(self) -> list[Change]:
+    def changes(self) -> list[TrendChange]:
         """The drift, if any, and then the steps."""
         return [self.drift, *self.steps] if self.drift else self.steps
 
@@ -58,7 +58,7 @@ class _Candidate(NamedTuple):
 
 
 def staircase_of(
-    times: Numbers, values: Numbers, single: Change, windows: Windows
+    times: Numbers, values: Numbers, single: TrendChange, windows: WindowMeans
 ) -> Staircase | None:
     """Return the steps of a series, if they describe it better than the `single` shape does."""
     if single.fit is None or single.peaks > 1 or len(values) < _FEWEST_VALUES:
@@ -75,13 +75,13 @@ def staircase_of(
     first, last = windows.edges[[0, -1]].tolist()
     spans = pairwise([*starts[best.cuts].tolist(), last])
     steps = [
-        Change(Shape.STEP, start, end, levels[cut - 1], levels[cut])
+        TrendChange(Shape.STEP, start, end, levels[cut - 1], levels[cut])
         for cut, (start, end) in zip(best.cuts, spans, strict=True)
     ]
     drift = None
     if best.degree:
         slope = (best.drift[-1] - best.drift[0]) / (times[-1] - times[0])
-        drift = Change(Shape.GRADUAL, first, last, levels[0], levels[-1], slope)
+        drift = TrendChange(Shape.GRADUAL, first, last, levels[0], levels[-1], slope)
     return Staircase(steps, drift, times, levels)
 
 
@@ -104,7 +104,7 @@ def _on_best_scale(position: Numbers, values: Numbers, shape: Numbers) -> _Candi
     return _fitted(position, values, degree, best.cuts)
 
 
-def _is_lasting(best: _Candidate, single: Change) -> bool:
+def _is_lasting(best: _Candidate, single: TrendChange) -> bool:
     """Return whether a fit is more than one step, the edges of an incident, or a sawtooth."""
     signs, growth = np.sign(best.heights), best.drift[-1] - best.drift[0]
     if not best.degree:

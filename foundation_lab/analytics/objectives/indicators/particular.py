@@ -8,7 +8,7 @@ import polars as pl
 
 from foundation_lab.analytics.objectives.indicators.items import period_of
 from foundation_lab.analytics.objectives.indicators.subjects import Unmeasurable, stream_of
-from foundation_lab.analytics.objectives.judge import Reading, is_within
+from foundation_lab.analytics.objectives.judge import RunFigure, is_within
 from foundation_lab.measures.periods import is_inside
 from foundation_lab.recording.excerpt import whole_run
 from foundation_lab.recording.objectives import names
@@ -42,7 +42,7 @@ def value_of(run: Events, objective: Objective) -> float | None:
     return float(values.to_numpy().mean()) if len(values) else None
 
 
-def time_to_first_leader(run: Events, objective: Objective) -> Reading:
+def time_to_first_leader(run: Events, objective: Objective) -> RunFigure:
     """Return how long an election's members waited for their first leader, or have waited so far.
 
     Raises:
@@ -57,7 +57,7 @@ def time_to_first_leader(run: Events, objective: Objective) -> Reading:
     wait = leaderless.first_wait(whole)
     is_open = leaderless.ELECTED not in whole.counts and is_within(wait, None, objective.at_most)
     obstacle = leaderless.NEVER_ELECTED if is_open else None
-    return Reading(wait, defects=run.facts.defects, obstacle=obstacle)
+    return RunFigure(wait, defects=run.facts.defects, obstacle=obstacle)
 
 
 def _selected(

@@ -25,7 +25,7 @@ from foundation_lab.analytics.objectives.indicators.subjects import (
     stream_of,
 )
 from foundation_lab.analytics.objectives.indicators.waiters import NOT_GRANTED, too_few_granted
-from foundation_lab.analytics.objectives.judge import Reading, is_within
+from foundation_lab.analytics.objectives.judge import RunFigure, is_within
 from foundation_lab.analytics.streams.account import Account, Client, idle
 from foundation_lab.analytics.streams.latency import Latency, known_figures
 from foundation_lab.analytics.streams.ledger import items_of
@@ -95,7 +95,7 @@ class Meter:
         self._run = run
         self._accounts: dict[tuple[Work, Period], Account] = {}
 
-    def read(self, objective: Objective) -> Reading:
+    def read(self, objective: Objective) -> RunFigure:
         """Return the value of an objective's metric in its period. One with a ``*`` has none.
 
         Raises:
@@ -114,7 +114,7 @@ class Meter:
         reason = why_end_is_missing(self._run.facts._all_cautions)
         return reading._replace(obstacle=reason or reading.obstacle)
 
-    def _of_what_was_recorded(self, objective: Objective) -> Reading:
+    def _of_what_was_recorded(self, objective: Objective) -> RunFigure:
         begin = self._run.horizon[0]
         edges = (time for time in (objective.start, objective.until) if time is not None)
         if self._run.facts.whole_run is not None and any(time < begin for time in edges):
@@ -123,7 +123,7 @@ class Meter:
             raise Unmeasurable(parts.ONLY_OF_WORK)
         if parts.is_for_each(objective.name):
             for_each_value(self._run, objective)  # raises if there are none
-            return Reading(None)
+            return RunFigure(None)
         if names.is_of_resources(objective.key):
             return self._of_resource(objective)
         if objective.key in names.OF_PROCESSES:
@@ -131,7 +131,7 @@ class Meter:
         if objective.key == names.TIME_TO_FIRST_LEADER:
             return particular.time_to_first_leader(self._run, objective)
         if objective.key in names.PARTICULAR:
-            return Reading(
+            return RunFigure(
                 particular.value_of(self._run, objective), defects=self._run.facts.defects
             )
         return self._of_stream(objective)
@@ -145,18 +145,20 @@ class Meter:
         ages = self._ongoing(objective)
         return np.append(known, ages[is_long(ages, known)])
 
-    def _of_stream(self, objective: Objective) -> Reading:
+    def _of_stream(self, objective: Objective) -> RunFigure:
         run, key = self._run, objective.key
         work, group = stream_of(run, objective)
         is_of_successes = names.is_of_outcomes(key) or key in {"throughput", "goodput"}
         unknown = f"the recording does not say which {work.kind.plural} failed"
         if is_of_successes and (doubts := cautions_on_failures(run, [work.kind.name])):
-            return Reading(None, plural=work.kind.plural, obstacle=f"{unknown}; {doubts[0].advice}")
+            return RunFigure(
+                None, plural=work.kind.plural, obstacle=f"{unknown}; {doubts[0].advice}"
+            )
         # An event that has only a duration cannot fail. A log without statuses hides its failures.
         needs_outcomes = key in _NEED_OUTCOMES or (names.deadline_of(key) and run.facts.files)
         if needs_outcomes and not work.has_outcomes:
             if run.facts.files:  # the limit is no mistake, and the next log may have statuses
-                return Reading(None, plural=work.kind.plural, obstacle=unknown)
+                return RunFigure(None, plural=work.kind.plural, obstacle=unknown)
             raise Unmeasurable(unknown)
         account = self._account(work, objective)
         totals, tally = account.client(group), account.tally(group)
@@ -186,7 +188,7 @@ class Meter:
             return self._of_leaderless(objective, reading)
         return reading
 
-    def _with_open_work(self, objective: Objective, reading: Reading, items: Items) -> Reading:
+    def _with_open_work(self, objective: Objective, reading: RunFigure, items: Items) -> RunFigure:
         """Give a part's latency bounds, if its work that was not followed has already raised it.
 
         Three messages that have waited for 40 s are nothing to a queue whose flooding tenant waits
@@ -208,15 +210,15 @@ class Meter:
         quantile = names.percentile_of(objective.key)
         return METRICS[objective.key] if quantile is None else percentile(quantile)
 
-    def _of_processes(self, objective: Objective) -> Reading:
+    def _of_processes(self, objective: Objective) -> RunFigure:
         counts = process_counts(self._run, objective.start, objective.until)
         if objective.client not in counts:
             raise UnknownName.among("process", objective.client, list(counts))
         if (count := counts[objective.client][objective.key]) is None:
             raise Unmeasurable(_UNKNOWN_WINS)
-        return Reading(count, defects=self._run.facts.defects)
+        return RunFigure(count, defects=self._run.facts.defects)
 
-    def _of_leaderless(self, objective: Objective, reading: Reading) -> Reading:
+    def _of_leaderless(self, objective: Objective, reading: RunFigure) -> RunFigure:
         """Judge a cluster that never lost its leader, or that ends without one."""
         run, key = self._run, objective.key
         if ELECTED not in whole_run(run).counts:
@@ -224,13 +226,13 @@ class Meter:
         is_ongoing = len(self._ongoing(objective)) > 0
         if not (is_ongoing or (reading.work and reading.work.started)):
             is_good_share = names.is_share(key) and names.higher_is_better(key)
-            return Reading(float(bool(is_good_share)), defects=run.facts.defects)
+            return RunFigure(float(bool(is_good_share)), defects=run.facts.defects)
         if not is_ongoing or reading.quantile is None:
             return reading
         lengths = Tally.of_durations(self.latencies(objective))
         (value,) = measure_tally(lengths, [self._metric(objective)]).values.values()
         if not is_within(value, None, objective.at_most):  # however the open period ends
-            return Reading(value, defects=run.facts.defects)
+            return RunFigure(value, defects=run.facts.defects)
         return reading._replace(value=value)
 
     def _ongoing(self, objective: Objective) -> Numbers:
@@ -242,24 +244,24 @@ class Meter:
         is_cut_off = (items.start < end) & (items.is_open | (items.end >= end))
         return np.asarray(end - items.start[is_cut_off & ~is_counted])
 
-    def _of_resource(self, objective: Objective) -> Reading:
+    def _of_resource(self, objective: Objective) -> RunFigure:
         run, work = self._run, self._callers(objective)
         if names.deadline_of(objective.key):
-            return Reading(graded_work(run, objective).good_share, work, run.facts.defects)
+            return RunFigure(graded_work(run, objective).good_share, work, run.facts.defects)
         if total := replica_set_of(run, objective):
-            return Reading(total[objective.key], work, run.facts.defects)
+            return RunFigure(total[objective.key], work, run.facts.defects)
         usage, index = resource_of(run, objective)
         row = usage.rows[index]
         if objective.key in OF_POOLS and row["kind"] == "store" and row["role"] is None:
             remedy = f'if its items are borrowed and returned, set {row["resource"]}.role = "pool"'
-            return Reading(None, obstacle=f"a store has this only as a pool; {remedy}")
+            return RunFigure(None, obstacle=f"a store has this only as a pool; {remedy}")
         known = ((key, value) for key, value in row.items() if value is not None)
         figures = {names.join(objective.client, key): value for key, value in known}
         obstacle = NOT_GRANTED if too_few_granted(objective.name, figures) else None
         value = figures.get(objective.name)
         is_of_idle_workers = row["role"] == QUEUE and "item" not in objective.key
         bounds = None if is_of_idle_workers else self._with_open_waits(objective, value)
-        reading = Reading(value, work, run.facts.defects, obstacle=obstacle)
+        reading = RunFigure(value, work, run.facts.defects, obstacle=obstacle)
         return reading._replace(bounds=bounds, why_bounded=_STILL_WAITING)
 
     def _callers(self, objective: Objective) -> Client | None:
@@ -294,7 +296,7 @@ class Meter:
 
 def reading_of_aggregates(
     objective: Objective, facts: Facts, clients: Sequence[Client], total: Client | None
-) -> Reading:
+) -> RunFigure:
     """Return the same as `Meter.read` for a run that kept only the totals of its clients."""
     name, key = objective.client, objective.key
     if parts.selection_in(objective.name):
@@ -318,9 +320,9 @@ def reading_of_aggregates(
     return reading._replace(obstacle=reason)
 
 
-def reading_of_totals(key: str, totals: Client) -> Reading:
+def reading_of_totals(key: str, totals: Client) -> RunFigure:
     """Return a metric of a stream. It has no value unless it `names.is_in_totals`."""
-    return Reading(
+    return RunFigure(
         totals.figure(key),
         totals,
         is_success=names.is_share(key) or key in {"failed", "stuck"},

@@ -46,14 +46,14 @@ class Unmeasurable(ValueError):
     """A run lacks the data for a metric. The message is a clause that fits into a table."""
 
 
-class Subject(NamedTuple):
+class StreamScope(NamedTuple):
     """One stream, or all streams of one kind if `group` is ``None``."""
 
     work: Work
     group: str | None
 
 
-def stream_of(run: Events, objective: Objective) -> Subject:
+def stream_of(run: Events, objective: Objective) -> StreamScope:
     """Return the work of an objective. Streams have the names that `lab.percentiles` prints.
 
     Raises:
@@ -77,7 +77,7 @@ def no_outcomes_in_simpy(declared: Iterable[str]) -> str:
     return f"a SimPy model does not say what a failure is; {HOW_TO_DECLARE}"
 
 
-def _whole_stream(run: Events, objective: Objective) -> Subject:
+def _whole_stream(run: Events, objective: Objective) -> StreamScope:
     """Return `_subject_of`, which is too slow to repeat for each of a thousand tenants."""
 
     def find() -> tuple[kinds.Kind, str | None]:
@@ -85,23 +85,23 @@ def _whole_stream(run: Events, objective: Objective) -> Subject:
         return work.kind, group
 
     kind, group = remembered(run, (_subject_of, objective.client, objective.metric), find)
-    return Subject(Work(kind, run), group)
+    return StreamScope(Work(kind, run), group)
 
 
-def _subject_of(run: Events, objective: Objective) -> Subject:
+def _subject_of(run: Events, objective: Objective) -> StreamScope:
     name = objective.client
     if entity := _entity_meant_by_journeys(run, objective):
-        return Subject(kinds.work_named(run, entity), None)
+        return StreamScope(kinds.work_named(run, entity), None)
     if objective.metric.startswith(OF_JOURNEYS):
         journeys = _journeys(run)
         if not (is_workload(run.facts, name) or name in journeys.groups):
             raise UnknownName.among("journey", name, journeys.groups)
-        return Subject(journeys, name)
+        return StreamScope(journeys, name)
     if not name:
-        return Subject(_main_work(run, objective.key), None)
+        return StreamScope(_main_work(run, objective.key), None)
     requests = Work(REQUESTS, run)
     if is_workload(run.facts, name) or (kinds.has_clients(run) and name in requests.groups):
-        return Subject(requests, name)  # a client keeps its name, even if a queue shares it
+        return StreamScope(requests, name)  # a client keeps its name, even if a queue shares it
     return _other_stream(run, name)
 
 
@@ -223,11 +223,11 @@ def _main_work_without_clients(run: Events) -> Work | None:
     return Work(MESSAGES, run) if kinds.only_publish(durations, len(durations), published) else work
 
 
-def _other_stream(run: Events, name: str) -> Subject:
+def _other_stream(run: Events, name: str) -> StreamScope:
     if name.startswith(f"{JOURNEYS.name}.") or name.endswith(kinds.end_to_end_name("")):
         _journeys(run)  # raises with the reason if there are none
     try:
         work, group = kinds.stream_named(run, name)
     except ValueError:
         raise UnknownName.among("stream", name, [s.name for s in explored_streams(run)]) from None
-    return Subject(_journeys(run) if work.kind == JOURNEYS else work, group)
+    return StreamScope(_journeys(run) if work.kind == JOURNEYS else work, group)

@@ -14,7 +14,7 @@ _FEW: Final = 10
 """Fewer requests without a grant than this are normal: the last arrivals, or idle workers."""
 
 
-class Waiters(NamedTuple):
+class WaitFigures(NamedTuple):
     """The figures of those that wait at a resource.
 
     Attributes:
@@ -30,13 +30,13 @@ class Waiters(NamedTuple):
     words: tuple[str, str]
 
 
-REQUESTS: Final = Waiters(
+REQUESTS: Final = WaitFigures(
     "requests",
     "granted_share",
     ("mean_wait", "p95_wait", "max_wait", "mean_queue", "max_queue"),
     ("requests for", "granted"),
 )
-ITEMS: Final = Waiters(
+ITEMS: Final = WaitFigures(
     "items", "taken_share", ("mean_item_wait", "p95_item_wait"), ("items in", "taken")
 )
 
@@ -50,7 +50,7 @@ def too_few_granted(metric: str, figures: Mapping[str, Any]) -> bool:
     )
 
 
-def granted_share(resource: str, waiters: Waiters, runs: Sequence[Mapping[str, Any]]) -> float:
+def granted_share(resource: str, waiters: WaitFigures, runs: Sequence[Mapping[str, Any]]) -> float:
     """Return the granted share of some runs together; 1 if few requests of a run had no grant."""
     total, served, *_ = waiters
     pairs = [(run.get(f"{resource}.{total}"), run.get(f"{resource}.{served}")) for run in runs]

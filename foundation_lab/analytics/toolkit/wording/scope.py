@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from foundation_lab.analytics.inputs.runs import Sweep
 from foundation_lab.charts.drawing.labels import short_labels
-from foundation_lab.charts.names import Names
+from foundation_lab.charts.names import NameStyles
 from foundation_lab.documents.blocks import Context
 from foundation_lab.recording.events import Events
 from foundation_lab.recording.reprs import name_of
@@ -35,7 +35,7 @@ def context_of_survey(survey: Survey[Any], streams: Iterable[str]) -> Context:
     scopes = [variant.scope for variant in survey.variants]
     spans = {scope.write.span(*scope.period) for scope in scopes if scope.has_times}
     period = survey.length or (spans.pop() if len(spans) == 1 else "")
-    names = survey.names or Names(labels=short_labels(streams))
+    names = survey.names or NameStyles(labels=short_labels(streams))
     return Context(survey.system, [_runs(survey), period], names)
 
 

@@ -10,10 +10,10 @@ import polars as pl
 from foundation_lab.analytics.utilisation.history import (
     Array,
     Capacities,
-    History,
-    Resource,
     Spans,
     Steps,
+    UsageHistory,
+    UsedResource,
 )
 from foundation_lab.telemetry.resource_facts import GRANTED, HOLDING, NO_EVENT, WAITING, WITHDRAWN
 
@@ -38,13 +38,13 @@ def has_first_states(changes: pl.DataFrame) -> bool:
     return (changes["change"] == "created").sum() >= changes["resource"].n_unique()
 
 
-def history_of_changes(changes: pl.DataFrame) -> History:
+def history_of_changes(changes: pl.DataFrame) -> UsageHistory:
     """Return the history that the events ``simpy.resource`` state."""
     kinds = dict(changes.filter(change="created").select("resource", "action").iter_rows())
     losses = changes.filter(change="lost").sort(pl.col("action") == "all")
     lost = dict(losses.select("resource", "action").iter_rows())
     resources = [
-        Resource(name, kind, name, lost=lost.get(name, "")) for name, kind in kinds.items()
+        UsedResource(name, kind, name, lost=lost.get(name, "")) for name, kind in kinds.items()
     ]
     age = pl.when(change="created").then("duration").otherwise(0)
     rows = changes.with_columns(
@@ -57,10 +57,10 @@ def history_of_changes(changes: pl.DataFrame) -> History:
         slots=pl.max_horizontal("capacity", "level")
     )
     steps = Steps(*(each.to_numpy() for each in states.sort("resource", maintain_order=True)))
-    return History(resources, _spans(rows), steps)
+    return UsageHistory(resources, _spans(rows), steps)
 
 
-def by_group(whole: History, requests: pl.DataFrame) -> tuple[History, pl.DataFrame]:
+def by_group(whole: UsageHistory, requests: pl.DataFrame) -> tuple[UsageHistory, pl.DataFrame]:
     """Return a history that treats each group of requests as a resource of its own.
 
     Args:
@@ -82,7 +82,7 @@ def by_group(whole: History, requests: pl.DataFrame) -> tuple[History, pl.DataFr
     owners = groups["whole"].to_numpy()
     created = whole.steps.time[whole.steps.resource.searchsorted(owners)]
     steps = Steps.of(own, Capacities(np.arange(len(owners)), created, np.full(len(owners), np.nan)))
-    return History([whole.resources[each] for each in owners], own, steps), groups
+    return UsageHistory([whole.resources[each] for each in owners], own, steps), groups
 
 
 def _spans(rows: pl.DataFrame) -> Spans:

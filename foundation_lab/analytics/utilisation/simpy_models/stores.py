@@ -12,7 +12,13 @@ from typing import NamedTuple
 import numpy as np
 import polars as pl
 
-from foundation_lab.analytics.utilisation.history import Array, Capacities, History, Spans, Steps
+from foundation_lab.analytics.utilisation.history import (
+    Array,
+    Capacities,
+    Spans,
+    Steps,
+    UsageHistory,
+)
 from foundation_lab.recording.work.stores import stays_of
 from foundation_lab.telemetry.resource_facts import GRANTED, HOLDING, WAITING, WITHDRAWN
 from foundation_lab.telemetry.store_facts import POOL, QUEUE, StoreFacts
@@ -27,11 +33,11 @@ class ByRole(NamedTuple):
         places: For each resource of the plain history, the index of the one that its role means.
     """
 
-    history: History
+    history: UsageHistory
     places: Array
 
 
-def with_roles(plain: History, stores: Sequence[StoreFacts]) -> History:
+def with_roles(plain: UsageHistory, stores: Sequence[StoreFacts]) -> UsageHistory:
     """Return a history whose stores know their roles."""
     roles = {store.name: store.role for store in stores}
     resources = [
@@ -41,16 +47,16 @@ def with_roles(plain: History, stores: Sequence[StoreFacts]) -> History:
     return plain._replace(resources=resources)
 
 
-def history_of_items(plain: History, stores: Sequence[StoreFacts]) -> History:
+def history_of_items(plain: UsageHistory, stores: Sequence[StoreFacts]) -> UsageHistory:
     """Return a history of the same resources, in which the items of stores are those that wait."""
     numbers = {resource.name: number for number, resource in enumerate(plain.resources)}
     spans, every = _waits_of_items(_numbered_stays(stores, numbers)), np.arange(len(numbers))
     created = plain.steps.time[plain.steps.resource.searchsorted(every)]
     unlimited = Capacities(every, created, np.full(len(every), np.inf))
-    return History(plain.resources, spans, Steps.of(spans, unlimited))
+    return UsageHistory(plain.resources, spans, Steps.of(spans, unlimited))
 
 
-def by_role(plain: History, stores: Sequence[StoreFacts]) -> ByRole:
+def by_role(plain: UsageHistory, stores: Sequence[StoreFacts]) -> ByRole:
     """Return the history as the roles of its stores mean it."""
     places = np.arange(len(plain.resources))
     is_pool, is_queue = plain.in_role(POOL), plain.in_role(QUEUE)
@@ -68,7 +74,7 @@ def by_role(plain: History, stores: Sequence[StoreFacts]) -> ByRole:
     moved = moved._replace(resource=places[moved.resource] - len(places))
     spans = Spans.joined([moved, _waits_of_items(stays.filter(role=QUEUE)), _holds(stays)])
     created = plain.steps.time[plain.steps.resource.searchsorted(chosen)]
-    with_slots = History(resources, spans, Steps.of(spans, _capacities(stays, created)))
+    with_slots = UsageHistory(resources, spans, Steps.of(spans, _capacities(stays, created)))
     others = plain._replace(spans=plain.spans.take(~waits_for_slot))
     return ByRole(others.followed_by(with_slots), places)
 

@@ -33,7 +33,7 @@ _WEIGHTS: Final[dict[tuple[type[Fault], Shape], int]] = {
 bugs of protocols. Faults of links dilute them, but some bugs need messages out of order."""
 
 
-class Kind(NamedTuple):
+class FaultKind(NamedTuple):
     """A `fault` without a place or a time, and the `victims` that it chooses from."""
 
     fault: Fault
@@ -53,27 +53,27 @@ def menu_of(
     faults: Sequence[Fault] | None,
     targets: Sequence[str] | None,
     jumps: Sequence[Fault],
-) -> list[Kind]:
+) -> list[FaultKind]:
     """Return the kinds for the user's `faults` or else the standard ones, and for any `jumps`.
 
     The first jump stands for all, since each fault of a schedule draws its own size.
     """
     networks = [each.addresses for each in sim.components.values() if isinstance(each, Network)]
     agents = {name for addresses in networks for name in addresses}
-    menu: list[Kind] = []
+    menu: list[FaultKind] = []
     for fault in (*STANDARD, Duplication(), _DELAY) if faults is None else faults:
         names = targets_of(sim, fault, targets)
         if groups_of(fault) is not None:
-            menu.append(Kind(fault, tuple(names), "network"))
+            menu.append(FaultKind(fault, tuple(names), "network"))
             continue
         services = tuple(name for name in names if name not in agents)
         if fault is not _DELAY:  # a slowdown stands for it
-            menu.append(Kind(fault, services, "services"))
+            menu.append(FaultKind(fault, services, "services"))
         if faults is None and isinstance(fault, SlowDown):  # it would slow only `Agent.think`
             continue
         for addresses in networks:
             menu += _kinds_for_agents(fault, tuple(name for name in names if name in addresses))
-    menu += [Kind(jump, tuple(targets_of(sim, jump, targets)), "clocks") for jump in jumps[:1]]
+    menu += [FaultKind(jump, tuple(targets_of(sim, jump, targets)), "clocks") for jump in jumps[:1]]
     if not any(kind.victims for kind in menu):
         raise ValueError(NOTHING_TO_STRIKE)
     return [kind for kind in menu if kind.victims]
@@ -84,15 +84,15 @@ def clocks_in(sim: Simulation) -> list[str]:
     return [each.name for each in sim.components.values() if isinstance(each, NodeClock)]
 
 
-def _kinds_for_agents(fault: Fault, peers: tuple[str, ...]) -> Iterator[Kind]:
+def _kinds_for_agents(fault: Fault, peers: tuple[str, ...]) -> Iterator[FaultKind]:
     has_links = len(peers) > 1
     if fault is _DELAY and has_links:
-        yield Kind(fault, peers, "network", "link", draws_delay=True)
+        yield FaultKind(fault, peers, "network", "link", draws_delay=True)
     elif isinstance(fault, Partition | Duplication | Latency):
-        yield Kind(fault, peers, "network", draws_delay=fault is _DELAY)
+        yield FaultKind(fault, peers, "network", draws_delay=fault is _DELAY)
     else:
-        yield Kind(fault, peers, "agents")
+        yield FaultKind(fault, peers, "agents")
     if isinstance(fault, Partition) and has_links:
-        yield Kind(fault, peers, "network", "split")
-        yield Kind(fault, peers, "network", "cut")
-        yield Kind(fault, peers, "network", "link")
+        yield FaultKind(fault, peers, "network", "split")
+        yield FaultKind(fault, peers, "network", "cut")
+        yield FaultKind(fault, peers, "network", "link")

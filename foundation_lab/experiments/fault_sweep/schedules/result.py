@@ -49,7 +49,7 @@ _SHRUNK: Final = "a random schedule that breaks a rule is shrunk to the faults t
 
 
 @dataclass(frozen=True)
-class Row:
+class BrokenRule:
     """The shrunk `hit` of a rule with a `name`, which so many `schedules` and `singles` broke."""
 
     name: str
@@ -73,7 +73,7 @@ class FaultSchedules(WithFindings):
     """
 
     name: str
-    _rows: Sequence[Row]
+    _rows: Sequence[BrokenRule]
     _models: Models
     _call: GateCall
     _: KW_ONLY
@@ -212,7 +212,7 @@ class FaultSchedules(WithFindings):
             cause += f", which has not recovered by {duration_text(self._call.timing.doubled)}"
         return f"{prefix}{cause} (seed {first.hit.probe.seed}; {tried} tried)"
 
-    def _is_permanent(self, row: Row) -> bool:
+    def _is_permanent(self, row: BrokenRule) -> bool:
         return isinstance(row.hit.rule, Limit) and row.hit.probe.is_doubled
 
     def _findings(self) -> Iterator[str]:
@@ -273,7 +273,9 @@ def _out_of(count: int, planned: int, noun: str) -> str:
     return count_text(count, noun)
 
 
-def rows_of(search: ScheduleSearch, call: GateCall, text_of: Callable[[Limit], str]) -> list[Row]:
+def rows_of(
+    search: ScheduleSearch, call: GateCall, text_of: Callable[[Limit], str]
+) -> list[BrokenRule]:
     """Return the rows of a search, given a function that words a limit."""
     rows = []
     for rule, best in search.best.items():
@@ -281,14 +283,14 @@ def rows_of(search: ScheduleSearch, call: GateCall, text_of: Callable[[Limit], s
         singles = sum(each.is_single for each in search.hits[rule])
         counts = len(search.hits[rule]) - singles, singles
         if isinstance(rule, Limit):
-            rows.append(Row(text_of(rule), hit, *counts, call.on_limit(hit.probe, rule)))
+            rows.append(BrokenRule(text_of(rule), hit, *counts, call.on_limit(hit.probe, rule)))
         else:
-            rows.append(Row(rule, hit, *counts, call.on_defect(hit.probe)))
+            rows.append(BrokenRule(rule, hit, *counts, call.on_defect(hit.probe)))
     return sorted(rows, key=lambda row: (not row.hit.text, len(row.hit.probe.faults)))
 
 
 def cautions_on(
-    search: ScheduleSearch, rows: Sequence[Row], clocks: Collection[str] | None
+    search: ScheduleSearch, rows: Sequence[BrokenRule], clocks: Collection[str] | None
 ) -> Iterator[str]:
     """Yield the reasons why a search may have missed something, or a row may mislead.
 

@@ -25,7 +25,7 @@ class Import(NamedTuple):
 
 
 @dataclass
-class Names:
+class CodeNames:
     """What some code names. The examples are from ``global n; n = np.random.rand(self.k).sum()``.
 
     Attributes:
@@ -53,9 +53,9 @@ class Names:
 
 
 @lru_cache(maxsize=1024)
-def names_in(code: CodeType) -> Names:
+def names_in(code: CodeType) -> CodeNames:
     """Return the names in a function and its inner functions, or at the top level of a module."""
-    names = Names()
+    names = CodeNames()
     for each in [code] if code.co_name == "<module>" else with_inner_code(code):
         names.functions.add(each.co_name)
         names.texts.update(text for text in each.co_consts if isinstance(text, str))
@@ -65,7 +65,7 @@ def names_in(code: CodeType) -> Names:
     return names
 
 
-def _add_variables(names: Names, steps: list[Instruction]) -> None:
+def _add_variables(names: CodeNames, steps: list[Instruction]) -> None:
     for index, step in enumerate(steps):
         if step.opname in _GLOBAL_LOADS and step.argval.isidentifier():  # pytest adds others
             later = map(steps.__getitem__, range(index + 1, len(steps)))
@@ -83,7 +83,7 @@ def _add_variables(names: Names, steps: list[Instruction]) -> None:
             names.of_others.update(steps[index - 1].argval)
 
 
-def _add_attributes(names: Names, steps: list[Instruction]) -> None:
+def _add_attributes(names: CodeNames, steps: list[Instruction]) -> None:
     is_in_path = False
     for before, step in pairwise(steps):
         is_in_path = (is_in_path or before.opname in _GLOBAL_LOADS) and _continues_a_path(step)

@@ -69,7 +69,7 @@ def repeatable(function: _Function) -> _Function:
     return function
 
 
-class Subject(NamedTuple):
+class ModelInputs(NamedTuple):
     """A model function with all else that its runs get: arguments, faults and so on, by name."""
 
     name: str
@@ -104,14 +104,14 @@ class Permission(NamedTuple):
             yield quiet
 
 
-def permission_to_repeat(model: Subject) -> Permission:
+def permission_to_repeat(model: ModelInputs) -> Permission:
     """Judge a model for a further call. Hold the `turn` from here until that call has ended."""
     with turn():
         reach = model.reach()
         return _judged(model, reach, Snapshot(reach))
 
 
-def permission_to_continue(model: Subject, sim: object, result: object) -> Permission:
+def permission_to_continue(model: ModelInputs, sim: object, result: object) -> Permission:
     """Judge a model for letting its simulation run on; likewise hold the `turn`."""
     living = Reach({"": sim}, package_of(model.function), enters_simulations=True)
     # What only the simulation holds, such as its queues and processes, ends with it.
@@ -120,7 +120,7 @@ def permission_to_continue(model: Subject, sim: object, result: object) -> Permi
     return _judged(model, living, Snapshot(living, visible))
 
 
-def _judged(model: Subject, reach: Reach, snapshot: Snapshot) -> Permission:
+def _judged(model: ModelInputs, reach: Reach, snapshot: Snapshot) -> Permission:
     name = f"`{model.name}`"
     others = reach_of_other_threads(model.function, package_of(model.function))
     shared = snapshot.shared_with(others)
@@ -137,7 +137,7 @@ def _judged(model: Subject, reach: Reach, snapshot: Snapshot) -> Permission:
     return Permission(f"{cause}; {_REMEDY}")
 
 
-def _is_vouched_for(model: Subject) -> bool:
+def _is_vouched_for(model: ModelInputs) -> bool:
     """Return whether a function is marked, or only wraps one that is, as a `lambda` may."""
     if _is_marked(model.function):
         return True

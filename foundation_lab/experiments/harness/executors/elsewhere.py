@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any, TypeVar, cast
 
 from foundation_lab.analytics.run_metrics.outcome import Outcome
 from foundation_lab.experiments.harness.executors.pickler import Pickler
-from foundation_lab.experiments.harness.executors.pool import Job, Pool, Task
+from foundation_lab.experiments.harness.executors.pool import Job, Task, TaskPool
 from foundation_lab.experiments.harness.run_cache.fingerprint import fingerprint, package_of
 from foundation_lab.recording.recording import Recording
 from foundation_lab.simulation.creation import limiting_rows
@@ -36,7 +36,7 @@ def with_hash_seed(hash_seed: str, model: Callable[..., Any], call: Callable[[],
     package = package_of(model)
     code = fingerprint([model, None], package)  # as in an experiment, whose workers it can reuse
     task = Task(Job(partial(_answer, _pickled(call)), code), seed=0)
-    with closing(Pool(1, None, lambda: code, package, hash_seed=hash_seed)) as pool:
+    with closing(TaskPool(1, None, lambda: code, package, hash_seed=hash_seed)) as pool:
         ((_, finished),) = pool.run([task])
     if not isinstance(finished.outcome, _Answer):
         raise ChildProcessError(f"The model could not be rerun: {finished.outcome.error}.")

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Final
 from foundation_lab.experiments.harness.executors.import_path import ImportPath
 
 if TYPE_CHECKING:
-    from foundation_lab.experiments.harness.executors.process import Process
+    from foundation_lab.experiments.harness.executors.process import Interpreter
     from foundation_lab.experiments.harness.run_cache.fingerprint import Fingerprint
 
 IDLE_SECONDS: Final = 300
@@ -22,7 +22,7 @@ IDLE_SECONDS: Final = 300
 MAX_IDLE: Final = (os.cpu_count() or 1) + 4
 """Enough for one sweep on all cores, and a few workers from earlier models."""
 
-_idle: Final[dict[int, dict[Process, object]]] = defaultdict(dict)
+_idle: Final[dict[int, dict[Interpreter, object]]] = defaultdict(dict)
 """The idle workers and their keys, by parent process id, because a fork must not use them."""
 
 
@@ -55,7 +55,7 @@ def key_for(model: Fingerprint) -> object:
     )
 
 
-def take(key: object) -> Process | None:
+def take(key: object) -> Interpreter | None:
     """Return a worker that was kept under a key, if one is still alive."""
     idle = _idle[os.getpid()]
     for process, its_key in idle.copy().items():
@@ -66,7 +66,7 @@ def take(key: object) -> Process | None:
     return None
 
 
-def keep(process: Process, key: object, seconds: float = IDLE_SECONDS) -> None:
+def keep(process: Interpreter, key: object, seconds: float = IDLE_SECONDS) -> None:
     """Keep a worker for `take`, and close the oldest ones if there are too many."""
     idle = _idle[os.getpid()]
     with suppress(ChildProcessError):

@@ -4,7 +4,7 @@ Writing or reading a run takes a few percent of its simulation's time. The files
 if one cannot be written or read, for whatever reason, its run is simulated again.
 
     foundation-lab-k3x9/    a `Scratch` folder, which all sweeps of a process share
-        tmp8a2f/            one sweep; it is removed with the last of its `Runs`
+        tmp8a2f/            one sweep; it is removed with the last of its `SettingRuns`
             used            has one byte for each block of the disk that the sweep has taken
             0_17            the run of the first setting with seed 17
 
@@ -38,7 +38,7 @@ from foundation_lab.recording.storage.parts import FolderPart
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
-    from foundation_lab.experiments.sweep.results import Runs
+    from foundation_lab.experiments.sweep.results import SettingRuns
     from foundation_lab.recording.aggregates.sketch import Floats
 
 Kept: TypeAlias = "Recording | dict[str, Floats]"
@@ -128,7 +128,7 @@ class Shelf(NamedTuple):
         return _room_in(shared) >= 0
 
 
-def shelves_of(settings: Sequence[Runs]) -> list[Shelf | None]:
+def shelves_of(settings: Sequence[SettingRuns]) -> list[Shelf | None]:
     """Return the shelf of each setting, which is new if it had none; ``None`` if none is kept."""
     if not _IS_KEEPING.get() or os.environ.get(SWITCH, "").lower() in {"off", "0", "false"}:
         return [None] * len(settings)
@@ -177,7 +177,7 @@ class _SweepFolder:
 
 
 _SHARED_FOLDERS: Final[WeakValueDictionary[tuple[int, str], _SharedFolder]] = WeakValueDictionary()
-_SHELVES: Final[WeakKeyDictionary[Runs, tuple[Shelf, _SweepFolder]]] = WeakKeyDictionary()
+_SHELVES: Final[WeakKeyDictionary[SettingRuns, tuple[Shelf, _SweepFolder]]] = WeakKeyDictionary()
 
 
 @unwatched()  # a collection may call it in the middle of any run

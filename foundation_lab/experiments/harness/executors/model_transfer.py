@@ -23,11 +23,11 @@ from foundation_lab.experiments.harness.executors.pickler import copied_caches, 
 from foundation_lab.experiments.harness.run_cache.caches import CACHED_FUNCTION
 from foundation_lab.experiments.harness.run_cache.fingerprint import (
     MISSING,
-    Variable,
+    VariablePath,
     cached_results,
     state_of,
 )
-from foundation_lab.experiments.harness.run_cache.inputs import Watch
+from foundation_lab.experiments.harness.run_cache.inputs import InputWatch
 from foundation_lab.experiments.harness.run_cache.installation import product_digest
 from foundation_lab.telemetry.event import catalogue
 from foundation_lab.units.formatting import first_few
@@ -57,7 +57,7 @@ class Mismatch(NamedTuple):
     """
 
     reason: str
-    variables: frozenset[Variable] = frozenset()
+    variables: frozenset[VariablePath] = frozenset()
 
 
 @dataclass(frozen=True)
@@ -112,7 +112,7 @@ class Shipment:
                 )
             return Finished(finished.outcome, finished.inputs, tuple(warnings))
 
-    def _different_caches(self, visit: _Visit) -> frozenset[Variable]:
+    def _different_caches(self, visit: _Visit) -> frozenset[VariablePath]:
         """Return the cached functions that gave a run other results than the caller has kept."""
         different = set()
         for variable, expected in self.expected.caches.items():
@@ -128,7 +128,9 @@ class Shipment:
                     different.add(variable)
         return frozenset(different)
 
-    def _different(self, visit: _Visit, sent: Mapping[Variable, Any]) -> frozenset[Variable]:
+    def _different(
+        self, visit: _Visit, sent: Mapping[VariablePath, Any]
+    ) -> frozenset[VariablePath]:
         """Return the variables that differ. Each is compared once, since runs may change it."""
         different = set()
         for variable, expected in self.expected.variables.items():
@@ -143,14 +145,16 @@ class Shipment:
         return frozenset(different)
 
 
-def watched_run(function: Callable[[int], Outcome], seed: int, watch: Watch | None) -> Finished:
+def watched_run(
+    function: Callable[[int], Outcome], seed: int, watch: InputWatch | None
+) -> Finished:
     """Make a run in this process."""
     with nullcontext() if watch is None else watch.run():
         outcome = function(seed)
     return Finished(outcome, [] if watch is None else watch.inputs)
 
 
-def pickled_values(variables: Iterable[Variable]) -> bytes:
+def pickled_values(variables: Iterable[VariablePath]) -> bytes:
     """Return the values of those variables that can be pickled."""
     values = {}
     for variable in sorted(variables):
@@ -174,9 +178,9 @@ class _Visit:
     """What a worker keeps between the runs of one experiment."""
 
     def __init__(self) -> None:
-        self.compared: set[Variable] = set()
-        self.compared_calls: set[tuple[Variable, bytes]] = set()
-        self.watch = Watch()
+        self.compared: set[VariablePath] = set()
+        self.compared_calls: set[tuple[VariablePath, bytes]] = set()
+        self.watch = InputWatch()
         self.values = lru_cache(maxsize=1)(pickle.loads)
 
 
@@ -185,12 +189,12 @@ def _visit(_experiment: str) -> _Visit:
     return _Visit()
 
 
-def _listing(variables: Iterable[Variable]) -> str:
+def _listing(variables: Iterable[VariablePath]) -> str:
     return first_few(sorted(variables), 1)
 
 
 @contextmanager
-def _variables_with(values: Mapping[Variable, Any]) -> Iterator[None]:
+def _variables_with(values: Mapping[VariablePath, Any]) -> Iterator[None]:
     """Set variables within the block; the process may belong to the user's executor."""
     before = {variable: variable.value() for variable in values}
     for variable, value in values.items():
@@ -202,7 +206,7 @@ def _variables_with(values: Mapping[Variable, Any]) -> Iterator[None]:
             _assign(variable, value)
 
 
-def _assign(variable: Variable, value: Any) -> None:
+def _assign(variable: VariablePath, value: Any) -> None:
     with suppress(AttributeError, TypeError):  # it cannot be set, so it remains different
         if isinstance(value, str) and value == MISSING:
             delattr(variable.owner(), variable.name)

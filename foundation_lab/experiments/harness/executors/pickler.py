@@ -17,7 +17,10 @@ from foundation_lab._user_code.own_code import is_own_module
 from foundation_lab.experiments.harness.executors import structs
 from foundation_lab.experiments.harness.executors.copies import reduced_as_it_is
 from foundation_lab.experiments.harness.run_cache.caches import CACHED_FUNCTION
-from foundation_lab.experiments.harness.run_cache.fingerprint import Variable, object_of_the_process
+from foundation_lab.experiments.harness.run_cache.fingerprint import (
+    VariablePath,
+    object_of_the_process,
+)
 
 
 def pickled(value: object) -> bytes:
@@ -56,7 +59,7 @@ class Pickler(cloudpickle.Pickler):  # type: ignore[misc]
         return reduced
 
     def _is_importable(self, definition: Any) -> bool:
-        home = Variable(str(definition.__module__), getattr(definition, "__qualname__", ""))
+        home = VariablePath(str(definition.__module__), getattr(definition, "__qualname__", ""))
         return home.module != "__main__" and home.value() is definition
 
 
@@ -77,7 +80,7 @@ def _is_displaced(module: ModuleType) -> bool:
 
 # -- In the worker ---------------------------------------------------------------------------------
 
-copied_caches: dict[Variable, Any] = {}
+copied_caches: dict[VariablePath, Any] = {}
 """The cached functions of a script or notebook in the current run; no module has them here."""
 
 
@@ -106,6 +109,6 @@ def _code_in_file(file: str, arguments: tuple[Any, ...]) -> CodeType:
 
 def _with_cache(function: Any, parameters: dict[str, Any]) -> Any:
     cached = lru_cache(**parameters)(function)
-    home = Variable(cached.__module__, getattr(cached, "__qualname__", ""))
+    home = VariablePath(cached.__module__, getattr(cached, "__qualname__", ""))
     copied_caches.setdefault(home, cached)  # pickle keeps the first copy of a recursive function
     return cached

@@ -38,9 +38,9 @@ from foundation_lab.experiments.harness.executors.model_transfer import (
     watched_run,
 )
 from foundation_lab.experiments.harness.executors.pickler import pickled
-from foundation_lab.experiments.harness.executors.process import Process, usual_hash_seed
-from foundation_lab.experiments.harness.run_cache.fingerprint import Fingerprint, Variable
-from foundation_lab.experiments.harness.run_cache.inputs import Input, Watch
+from foundation_lab.experiments.harness.executors.process import Interpreter, usual_hash_seed
+from foundation_lab.experiments.harness.run_cache.fingerprint import Fingerprint, VariablePath
+from foundation_lab.experiments.harness.run_cache.inputs import Input, InputWatch
 from foundation_lab.experiments.harness.settings import printable
 from foundation_lab.experiments.harness.single_run import failure
 from foundation_lab.simulation.checks.finished_runs import free_finished_runs
@@ -141,10 +141,10 @@ class _Submission(NamedTuple):
 
     task: Task
     executor: Any
-    sent: frozenset[Variable]
+    sent: frozenset[VariablePath]
 
 
-class Pool:
+class TaskPool:
     """Runs tasks.
 
     Args:
@@ -169,16 +169,16 @@ class Pool:
         self._hash_seed = hash_seed or usual_hash_seed()
         self._workers, self._executor, self._package = workers, executor, package
         self._users_executor = executor
-        self._watch = Watch() if watches_inputs else None
+        self._watch = InputWatch() if watches_inputs else None
         self._experiment = os.urandom(16).hex()  # noqa: TID251  (unique among a cluster's clients)
         self._waiting: deque[Task] = deque()
         self._running: dict[Future[bytes], _Submission] = {}
         self._done: SimpleQueue[Future[bytes]] = SimpleQueue()
-        self._idle_workers: list[Process] = []
-        self._reused_workers: set[Process] = set()
+        self._idle_workers: list[Interpreter] = []
+        self._reused_workers: set[Interpreter] = set()
         self._code = code
         self._seconds_here = 0.0
-        self._variables_to_send: frozenset[Variable] = frozenset()
+        self._variables_to_send: frozenset[VariablePath] = frozenset()
         self._values: bytes | None = None
         self._compared_inputs: set[Input] = set()
 
@@ -271,12 +271,12 @@ class Pool:
             or (job.volume == math.inf and self._executor is None),
         )
 
-    def _local_worker(self) -> Process:
+    def _local_worker(self) -> Interpreter:
         if self._idle_workers:
             return self._idle_workers.pop()
         if process := idle_workers.take(self._key):
             self._reused_workers.add(process)
-        return process or Process(self._hash_seed)
+        return process or Interpreter(self._hash_seed)
 
     @cached_property
     def _key(self) -> object:

@@ -49,7 +49,7 @@ def usual_hash_seed() -> str:
     return chosen_hash_seed() or WORKER_DEFAULTS["PYTHONHASHSEED"]
 
 
-class Process:
+class Interpreter:
     """A new interpreter with the caller's import path. It exits when the caller does."""
 
     def __init__(self, hash_seed: str | None = None) -> None:

@@ -9,7 +9,7 @@ from typing import Final, NamedTuple
 
 from foundation_lab._interface.interrupts import collect
 from foundation_lab.experiments.harness.executors import idle_workers
-from foundation_lab.experiments.harness.executors.process import Process
+from foundation_lab.experiments.harness.executors.process import Interpreter
 from foundation_lab.simulation.checks.finished_runs import free_finished_runs
 
 GC_PERIOD: Final = 20
@@ -74,7 +74,7 @@ def collect_garbage() -> None:
 
 def _run_in_child(parcel: Parcel, seed: int) -> bytes:
     # Each experiment gets new children, which import the user's modules as they are now.
-    child = idle_workers.take(parcel.experiment) or Process(parcel.hash_seed)
+    child = idle_workers.take(parcel.experiment) or Interpreter(parcel.hash_seed)
     answer = child.call(run, parcel, seed)
     idle_workers.keep(child, parcel.experiment, IDLE_SECONDS)
     return answer

@@ -22,7 +22,7 @@ _EARLIER_CAUTION: Final = (
 )
 
 
-class Caution(NamedTuple):
+class OpenCaution(NamedTuple):
     """A caution that the user has not resolved; see the section `learned`.
 
     Beyond the values of that section, `when` may be ``replicas``: the caution applies if the
@@ -49,7 +49,7 @@ class Basis:
 
     success: dict[str, float]
     in_progress: dict[str, float]
-    cautions: tuple[Caution, ...]
+    cautions: tuple[OpenCaution, ...]
     replicas: dict[str, int] = field(default_factory=dict)
     misfit: float = 1.0
     has_users: bool = False
@@ -59,18 +59,18 @@ def basis_of(scenario: Scenario) -> Basis | None:
     """Return the basis of a learned model; ``None`` for any other scenario."""
     learned = scenario.learned
     if learned is None:
-        earlier = Basis({}, {}, (Caution(_EARLIER_CAUTION, None, "always"),))
+        earlier = Basis({}, {}, (OpenCaution(_EARLIER_CAUTION, None, "always"),))
         return earlier if _is_from_earlier_version(scenario) else None
     workloads = learned.workloads.items()
     unresolved = [
-        Caution(each.text, each.service, each.when)
+        OpenCaution(each.text, each.service, each.when)
         for each in learned.cautions
         if _is_unresolved(each, scenario)
     ]
     sets = {name: each for name, each in scenario.services.items() if each.tag() == "replica_set"}
     of_replicas = [caution for name in sets for caution in _of_replicas(name, scenario)]
     misfit = learned.misfit
-    first = [] if misfit is None else [Caution(misfit.text, None, "always")]
+    first = [] if misfit is None else [OpenCaution(misfit.text, None, "always")]
     return Basis(
         success={name: each.success for name, each in workloads if each.success is not None},
         in_progress=dict(learned.in_progress),
@@ -109,7 +109,7 @@ def _is_unresolved(caution: CautionSpec, scenario: Scenario) -> bool:
     return value < caution.below
 
 
-def _of_replicas(name: str, scenario: Scenario) -> Iterator[Caution]:
+def _of_replicas(name: str, scenario: Scenario) -> Iterator[OpenCaution]:
     """Yield the reasons why more or fewer replicas may change less in the model than in reality."""
     from foundation_lab.scenario.sections.services.server import held_services  # noqa: PLC0415  (slow)
 
@@ -122,7 +122,7 @@ def _of_replicas(name: str, scenario: Scenario) -> Iterator[Caution]:
             f"The model cannot say how many replicas {name} needs, because it has no limit on the "
             "workers or cores of a replica. Enter `workers` or `cores`."
         )
-        yield Caution(text, name, "replicas")
+        yield OpenCaution(text, name, "replicas")
     if replica_set.replicas == 1:
         return
     for held in dict.fromkeys(each for _, each in held_services(replica_set)):
@@ -133,7 +133,7 @@ def _of_replicas(name: str, scenario: Scenario) -> Iterator[Caution]:
                 f"All replicas of {name} share {held}. If each has its own, set "
                 f"services.{held}.per_replica=true."
             )
-            yield Caution(text, name, "always")
+            yield OpenCaution(text, name, "always")
 
 
 def _is_from_earlier_version(scenario: Scenario) -> bool:

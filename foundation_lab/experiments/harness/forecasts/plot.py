@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 from foundation_lab.charts.drawing.canvas import empty_chart
 from foundation_lab.charts.palette import BLACK, GREY
-from foundation_lab.charts.shapes.dots import Column, Dots, dots
+from foundation_lab.charts.shapes.dots import DotColumn, Dots, dots
 from foundation_lab.experiments.harness.context import marked_if_partial, named
 from foundation_lab.units.values import SECONDS, SHARE
 
@@ -29,6 +29,6 @@ def chart_of(checked: Checked) -> Chart:
             Dots("forecast", rows, own["forecast"], interval=(own["range_low"], own["range_high"])),
             Dots("observed", rows, own["truth"], colour=BLACK, symbol="diamond"),
         ]
-        columns.append(Column(str(metric), SHARE if metric == "success" else SECONDS, marks))
+        columns.append(DotColumn(str(metric), SHARE if metric == "success" else SECONDS, marks))
     chart = dots(title, workloads, columns, finding=checked.headline)
     return marked_if_partial(chart, is_interrupted=results.interrupted)

@@ -15,7 +15,7 @@ from foundation_lab.experiments.harness.single_run import run_once
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
-    from foundation_lab.analytics.run_metrics.metrics import Metric
+    from foundation_lab.analytics.run_metrics.metrics import RunMetric
     from foundation_lab.analytics.run_metrics.outcome import Outcome
     from foundation_lab.experiments.harness.forecasts.basis import Basis
     from foundation_lab.experiments.harness.models.scenario import ScenarioModel
@@ -61,7 +61,7 @@ def at_end(outcomes: Sequence[Outcome], end: int) -> list[Outcome]:
 
 
 def range_of(
-    metric: Metric, outcomes: Sequence[Outcome], confidence: float = 0.95
+    metric: RunMetric, outcomes: Sequence[Outcome], confidence: float = 0.95
 ) -> tuple[float | None, float | None]:
     """Return the lowest and highest value of a metric that the model and its seeds allow.
 

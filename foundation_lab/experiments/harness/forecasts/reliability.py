@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
     from foundation_lab.analytics.run_metrics.outcome import Outcome
     from foundation_lab.analytics.streams.account import Client
-    from foundation_lab.experiments.harness.forecasts.basis import Basis, Caution
+    from foundation_lab.experiments.harness.forecasts.basis import Basis, OpenCaution
 
 _BUSIER: Final = 1.2
 """The factor on the requests in progress from which a service is busier than in the traces. Seeds
@@ -159,7 +159,7 @@ def _trust(
     every_run = [run for each in outcomes for run in (each, *each.ends) if not run.error]
     has_timeouts = any(events.timeout.TimedOut.event_name in each.events for each in every_run)
 
-    def applies(caution: Caution) -> bool:
+    def applies(caution: OpenCaution) -> bool:
         if caution.when == "busier":
             return _is_busier(caution.service, in_progress, basis.in_progress)
         if caution.when == "replicas":

@@ -29,7 +29,7 @@ from foundation_lab.units.values import TEXT
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from foundation_lab.analytics.run_metrics.metrics import Metric
+    from foundation_lab.analytics.run_metrics.metrics import RunMetric
     from foundation_lab.charts.drawing.chart import Chart
     from foundation_lab.documents.blocks import Block
     from foundation_lab.experiments.sweep.results import Results
@@ -67,7 +67,7 @@ _SCHEMA: Final = {
 }
 
 
-class Period(NamedTuple):
+class PeriodFigures(NamedTuple):
     """The requests of a workload in a period: per second, in all, and their `FIGURES`."""
 
     rate: float
@@ -89,9 +89,9 @@ class Checked(Result):
     """
 
     results: Results
-    before: dict[str, Period]
-    truth: dict[str, Period]
-    unknown: dict[str, Period]
+    before: dict[str, PeriodFigures]
+    truth: dict[str, PeriodFigures]
+    unknown: dict[str, PeriodFigures]
     is_throttled: bool = False
     users: int | None = None
 
@@ -232,7 +232,7 @@ class Checked(Result):
             else:
                 yield figure._replace(tone="bad", mark=f"✗ {row['verdict']}:")
 
-    def _metric(self, row: dict[str, Any]) -> Metric:
+    def _metric(self, row: dict[str, Any]) -> RunMetric:
         return self.results._metric(f"{row['workload']}.{row['metric']}")
 
     def _table(self) -> Table:

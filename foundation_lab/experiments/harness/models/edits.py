@@ -13,10 +13,14 @@ from contextlib import contextmanager, suppress
 from typing import Any, Final
 from weakref import WeakKeyDictionary
 
-from foundation_lab.experiments.harness.run_cache.inputs import Input, Watch
-from foundation_lab.experiments.harness.run_cache.parts import CONTENTS, Part, digests_of_parts
+from foundation_lab.experiments.harness.run_cache.inputs import Input, InputWatch
+from foundation_lab.experiments.harness.run_cache.parts import (
+    CONTENTS,
+    VariablePart,
+    digests_of_parts,
+)
 
-_STATE: Final[WeakKeyDictionary[Any, set[Part]]] = WeakKeyDictionary()
+_STATE: Final[WeakKeyDictionary[Any, set[VariablePart]]] = WeakKeyDictionary()
 """The parts that any run of a function has changed; a log of errors stays empty in most runs."""
 
 
@@ -27,14 +31,14 @@ class Definition:
         self._function, self._arguments = function, arguments
         self._digests = digests_of_parts(function, arguments)
         self._files: list[Input] = []
-        self._state: set[Part] = set()
+        self._state: set[VariablePart] = set()
         with suppress(TypeError):  # a callable object may have no hash
             self._state = _STATE.setdefault(function, self._state)
 
     @contextmanager
     def noting_files(self) -> Iterator[None]:
         """Take the files that the block reads as a part of the model."""
-        watch = Watch()
+        watch = InputWatch()
         with watch.run():
             yield
         self._files = [each for each in watch.inputs if each.kind == "file"]
@@ -56,7 +60,7 @@ class Definition:
         names = {str(part) for part in edited if CONTENTS not in part.path}
         return tuple(sorted(names | self._changed_files()))
 
-    def changed_by_runs(self) -> set[Part]:
+    def changed_by_runs(self) -> set[VariablePart]:
         """Return the parts of the model's own state that are no longer as before the run."""
         if not self._state:
             return set()
@@ -74,6 +78,8 @@ def has_recordings(function: Any) -> bool:
     return False
 
 
-def changed_between(before: dict[Part, bytes], after: dict[Part, bytes]) -> set[Part]:
+def changed_between(
+    before: dict[VariablePart, bytes], after: dict[VariablePart, bytes]
+) -> set[VariablePart]:
     """Return the parts that differ. One that is added or removed changes the part around it."""
     return {part for part in before.keys() & after.keys() if before[part] != after[part]}

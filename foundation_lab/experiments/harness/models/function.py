@@ -21,8 +21,8 @@ from foundation_lab.errors import EventsNotKept, SimulationFailed, warn_without_
 from foundation_lab.experiments.harness.arguments import literal, noted, redacted, scalar
 from foundation_lab.experiments.harness.chance import continuing, sources_of_chance
 from foundation_lab.experiments.harness.containment.permission import (
+    ModelInputs,
     Permission,
-    Subject,
     permission_to_continue,
     permission_to_repeat,
 )
@@ -45,7 +45,7 @@ from foundation_lab.recording.frames.time_units import (
     unit_of_clock,
     with_time_unit,
 )
-from foundation_lab.recording.manifest.scenario_layout import Layout
+from foundation_lab.recording.manifest.scenario_layout import ScenarioLayout
 from foundation_lab.recording.manifest.schema import Facts, FunctionCall
 from foundation_lab.recording.objectives.declaring import Objective
 from foundation_lab.recording.objectives.stored import as_declared, with_applied
@@ -339,9 +339,11 @@ class FunctionSource:
         return self.earlier_edits + (() if self.definition is None else self.definition.edits())
 
     @property
-    def subject(self) -> Subject:
+    def subject(self) -> ModelInputs:
         """The function with the user's other objects that its runs get."""
-        return Subject(self.name, self.function, {**self.arguments, "inject": self.faults.added})
+        return ModelInputs(
+            self.name, self.function, {**self.arguments, "inject": self.faults.added}
+        )
 
     def permission_to_repeat(self) -> Permission:
         """Return whether the function may be called although the user has not asked for that."""
@@ -721,7 +723,7 @@ class FunctionModel:
     source: FunctionSource
     first_seed: int
     volume: float = math.inf
-    layout: Layout = field(default_factory=Layout)
+    layout: ScenarioLayout = field(default_factory=ScenarioLayout)
     basis: Basis | None = None
 
     @property

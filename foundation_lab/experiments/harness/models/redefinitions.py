@@ -19,10 +19,10 @@ from typing import Any, Final, TypeAlias
 from weakref import WeakKeyDictionary
 
 from foundation_lab._user_code.bytecode import with_inner_code
-from foundation_lab.experiments.harness.run_cache.fingerprint import Variable
+from foundation_lab.experiments.harness.run_cache.fingerprint import VariablePath
 from foundation_lab.experiments.harness.run_cache.parts import closure_of, digest_of_definition
 
-Definitions: TypeAlias = dict[Variable, bytes]
+Definitions: TypeAlias = dict[VariablePath, bytes]
 """The digest of the function or class that each global name referred to."""
 
 _FIRST_DIGESTS: Final[WeakKeyDictionary[Any, bytes]] = WeakKeyDictionary()
@@ -101,10 +101,10 @@ def _held_by(value: Any) -> list[object]:
     return [kind, getattr_static(value, "__wrapped__", None)] if callable(value) else []
 
 
-def _home(function: FunctionType) -> Variable:
+def _home(function: FunctionType) -> VariablePath:
     """Return the global name that a function was defined under; `wraps` cannot change its code."""
     module = function.__globals__.get("__name__", "__main__")
-    return Variable(module, function.__code__.co_qualname.partition(".")[0])
+    return VariablePath(module, function.__code__.co_qualname.partition(".")[0])
 
 
 def _current(function: FunctionType) -> object:

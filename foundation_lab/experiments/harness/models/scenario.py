@@ -18,7 +18,7 @@ from foundation_lab.experiments.harness.settings import (
     require_few_enough,
 )
 from foundation_lab.faults.outside import UNCHANGED, FaultChanges
-from foundation_lab.recording.manifest.scenario_layout import Layout
+from foundation_lab.recording.manifest.scenario_layout import ScenarioLayout
 from foundation_lab.recording.objectives.declaring import Objective
 from foundation_lab.recording.objectives.stored import with_applied
 from foundation_lab.scenario.checks.volume import refuse_excessive_load, volumes
@@ -57,7 +57,7 @@ class ScenarioModel:
     keep: Keep
     first_seed: int
     clients: list[str]
-    layout: Layout
+    layout: ScenarioLayout
     basis: Basis | None
     work_factor: float = 1.0
     before_what_if: dict[str, Any] | None = None
@@ -198,7 +198,7 @@ class ScenarioSource:
             keep=self.keep or ("events" if needs_events else _least_to_keep(scenario)),
             first_seed=scenario.seed,
             clients=list(scenario.workloads),
-            layout=Layout.of(scenario.model_dump(by_alias=True, include={"services"})),
+            layout=ScenarioLayout.of(scenario.model_dump(by_alias=True, include={"services"})),
             basis=basis_of(scenario),
             before_what_if=before_what_ifs(scenario),
             objectives=self.objectives,

@@ -74,7 +74,7 @@ _BOOKKEEPING: Final = re.compile(
 """Members that Python and pydantic derive from a class; they hold addresses, lines or caches."""
 
 
-class Variable(NamedTuple):
+class VariablePath(NamedTuple):
     """A global variable of a module, or with a dotted path a member of one of its classes."""
 
     module: str
@@ -87,7 +87,7 @@ class Variable(NamedTuple):
         """Return the module or class that has this variable, or `MISSING`."""
         outer = self.path.rpartition(".")[0]
         if outer:
-            return Variable(self.module, outer).value()
+            return VariablePath(self.module, outer).value()
         return sys.modules.get(self.module, MISSING)
 
     @property
@@ -100,7 +100,7 @@ class Variable(NamedTuple):
         return getattr(self.owner(), "__dict__", {}).get(self.name, MISSING)
 
 
-class State(NamedTuple):
+class VariableDigest(NamedTuple):
     """The digest of a variable, and whether its value contains functions of the user."""
 
     digest: str
@@ -122,11 +122,11 @@ class Fingerprint:
     """
 
     digest: str = ""
-    variables: dict[Variable, State] = field(default_factory=dict)
+    variables: dict[VariablePath, VariableDigest] = field(default_factory=dict)
     imports: set[str] = field(default_factory=set)
     environment: dict[str, str] = field(default_factory=dict)
     unchecked: list[str] = field(default_factory=list)
-    caches: dict[Variable, dict[bytes, bytes]] = field(default_factory=dict)
+    caches: dict[VariablePath, dict[bytes, bytes]] = field(default_factory=dict)
     uses_hashes: bool = False
 
     def __or__(self, other: Fingerprint) -> Fingerprint:
@@ -169,7 +169,7 @@ def fingerprint(value: object, package: str | None = None) -> Fingerprint:
     return graph.found
 
 
-def state_of(variable: Variable, package: str | None) -> State:
+def state_of(variable: VariablePath, package: str | None) -> VariableDigest:
     """Return the state that a variable has in this process, as `fingerprint` computes it."""
     hasher = _Hasher(_Graph(package), str(variable))
     return _state_of_path(variable) or hasher.state(variable, variable.value())
@@ -189,21 +189,21 @@ def package_of(function: object) -> str | None:
     return None if package == PRODUCT or package in sys.stdlib_module_names else package
 
 
-def object_of_the_process(value: object) -> Variable | None:
+def object_of_the_process(value: object) -> VariablePath | None:
     """Return the variable that holds a value, if each process has such an object of its own."""
     for module, name in _OBJECTS_OF_THE_PROCESS:
         if getattr(sys.modules.get(module), name, MISSING) is value:
-            return Variable(module, name)
+            return VariablePath(module, name)
     return None
 
 
-def _state_of_path(variable: Variable) -> State | None:
+def _state_of_path(variable: VariablePath) -> VariableDigest | None:
     """Return the state of an absolute path, as seen from its module's file.
 
     A worker may have the project in another folder, so ``Path(__file__).parent`` may differ.
     """
     value = variable.value()
-    file = Variable(variable.module, "__file__").value()
+    file = VariablePath(variable.module, "__file__").value()
     if not issubclass(type(value), str | PurePath) or file in {None, MISSING}:
         return None
     path = os.fspath(value)
@@ -212,7 +212,7 @@ def _state_of_path(variable: Variable) -> State | None:
     if not (is_on_its_drive and is_normal):
         return None
     relative = os.path.relpath(path, file)
-    return State(fingerprint(relative).digest, has_code=False)
+    return VariableDigest(fingerprint(relative).digest, has_code=False)
 
 
 # -- The graph of variables ------------------------------------------------------------------------
@@ -223,8 +223,8 @@ class _Graph:
 
     def __init__(self, package: str | None) -> None:
         self.found = Fingerprint()
-        self.pending: deque[tuple[Variable, Any, bool]] = deque()
-        self.caches: dict[Variable, Any] = {}
+        self.pending: deque[tuple[VariablePath, Any, bool]] = deque()
+        self.caches: dict[VariablePath, Any] = {}
         self._package = package
         self._reached: set[tuple[int, str]] = set()
         self._is_own: dict[str, bool] = {}
@@ -237,11 +237,11 @@ class _Graph:
             self._is_own[name] = package == self._package or is_own_module(name)
         return self._is_own[name]
 
-    def reach(self, variable: Variable) -> None:
+    def reach(self, variable: VariablePath) -> None:
         """Add a variable of an imported module or of the main program."""
         self.reach_global(vars(sys.modules[variable.module]), variable, variable.value())
 
-    def reach_global(self, namespace: dict[str, Any], variable: Variable, value: Any) -> None:
+    def reach_global(self, namespace: dict[str, Any], variable: VariablePath, value: Any) -> None:
         """Add a variable of a namespace, which need not be that of an imported module."""
         if (id(namespace), variable.path) in self._reached:
             return
@@ -251,11 +251,11 @@ class _Graph:
 
     def reach_arguments(self) -> None:
         """Add the arguments of the program, which workers get from the caller."""
-        self.reach_global(vars(sys), Variable("sys", "argv"), sys.argv)
+        self.reach_global(vars(sys), VariablePath("sys", "argv"), sys.argv)
 
     def reach_cache(self, function: Any) -> None:
         """Add the results that `functools.cache` holds; they may come from files read earlier."""
-        home = Variable(function.__module__, function.__qualname__)
+        home = VariablePath(function.__module__, function.__qualname__)
         variable = home._replace(path=f"{home.path} (its cache)")
         self.reach_global(vars(function), variable, entries_of(function))
         self.caches[home] = function
@@ -278,7 +278,7 @@ class _Hasher:
         # The objects are kept, so that no other object gets their id.
         self._known: dict[int, tuple[object, bytes]] = {}
 
-    def state(self, variable: Variable, value: Any) -> State:
+    def state(self, variable: VariablePath, value: Any) -> VariableDigest:
         """Return the state of a variable. Where a function or class is defined, it counts whole."""
         try:
             is_defined_here = self._home(value) == variable
@@ -286,7 +286,7 @@ class _Hasher:
         except Exception:  # noqa: BLE001  (the user's objects may raise anything)
             self._unreadable(value)
             content = None
-        return State(self.digest(content).hex(), self._has_code)
+        return VariableDigest(self.digest(content).hex(), self._has_code)
 
     def digest(self, value: Any) -> bytes:
         """Return the SHA-256 of a value."""
@@ -320,7 +320,7 @@ class _Hasher:
                 self._unchecked(reason)
         return self.digest(part)
 
-    def _definition(self, value: FunctionType | type, home: Variable) -> list[Any]:
+    def _definition(self, value: FunctionType | type, home: VariablePath) -> list[Any]:
         if isinstance(value, type):
             return self._class_with_variables(value, home)
         return self._function(value)
@@ -334,13 +334,13 @@ class _Hasher:
     def _unchecked(self, reason: str) -> None:
         self._graph.found.unchecked.append(f"{self._label} {reason}")
 
-    def _home(self, value: Any) -> Variable | None:
+    def _home(self, value: Any) -> VariablePath | None:
         """Return the variable that defines a function or class of the user, if there is one."""
         is_class = isinstance(value, type) and not is_compiled(value)
         is_definition = is_class or isinstance(value, FunctionType)
         if not is_definition or not self._graph.is_own(value.__module__):
             return None
-        variable = Variable(value.__module__, value.__qualname__)
+        variable = VariablePath(value.__module__, value.__qualname__)
         return variable if variable.value() is value else None
 
     def _parts(self, value: Any) -> list[Any]:  # noqa: PLR0911  (one return for each kind)
@@ -386,12 +386,12 @@ class _Hasher:
             for key, value in list(namespace.items()):
                 is_of_python = key.startswith("__") and not inspect.isfunction(value)
                 if key.isidentifier() and not is_of_python:
-                    self._graph.reach_global(namespace, Variable(name, key), value)
+                    self._graph.reach_global(namespace, VariablePath(name, key), value)
         return [name]
 
     def _class(self, cls: type) -> list[Any]:
         """Return the parts of a class that is not the value of its own name in a user's module."""
-        variable = Variable(str(cls.__module__), cls.__qualname__)
+        variable = VariablePath(str(cls.__module__), cls.__qualname__)
         is_of_product = variable.module.partition(".")[0] == PRODUCT
         if is_of_product or variable.value() is cls:
             return list(variable)
@@ -399,12 +399,12 @@ class _Hasher:
             return [cls.__qualname__]
         return [*_outline(cls), _members(cls)]
 
-    def _class_with_variables(self, cls: type, home: Variable) -> list[Any]:
+    def _class_with_variables(self, cls: type, home: VariablePath) -> list[Any]:
         """Return the parts of a class whose members are variables, so that each can be sent."""
         self._has_code = True
         names = sorted(_members(cls))
         for name in names:
-            self._graph.reach(Variable(home.module, f"{home.path}.{name}"))
+            self._graph.reach(VariablePath(home.module, f"{home.path}.{name}"))
         return [*_outline(cls), names]
 
     def _function(self, function: FunctionType) -> list[Any]:
@@ -420,7 +420,7 @@ class _Hasher:
         return [function.__code__, defaults, closure, vars(function)]
 
     def _is_of_library(self, function: FunctionType) -> bool:
-        variable = Variable(str(function.__module__), function.__qualname__)
+        variable = VariablePath(str(function.__module__), function.__qualname__)
         return not self._graph.is_own(variable.module) and variable.value() is function
 
     def _follow(self, function: FunctionType) -> None:
@@ -432,7 +432,7 @@ class _Hasher:
         self._graph.found.uses_hashes |= uses.uses_hashes
         for name in uses.variables:
             value = namespace.get(name, MISSING)
-            self._graph.reach_global(namespace, Variable(module, name), value)
+            self._graph.reach_global(namespace, VariablePath(module, name), value)
         for name in uses.imports():
             self._import(name)
         for reason in uses.unchecked():

@@ -70,7 +70,7 @@ _DIGITS: Final = 16
 
 _ABSENT: Final = "absent"
 
-_watching: list[Watch] = []
+_watching: list[InputWatch] = []
 
 
 class Input(NamedTuple):
@@ -106,7 +106,7 @@ class Input(NamedTuple):
         return Input.now(self.kind, self.name).digest not in {self.digest, _ABSENT}
 
 
-class Watch:
+class InputWatch:
     """Collects the inputs of the runs that one process makes for an experiment."""
 
     def __init__(self) -> None:

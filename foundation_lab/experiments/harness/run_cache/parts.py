@@ -29,7 +29,7 @@ from foundation_lab.errors import ignoring_warnings
 from foundation_lab.experiments.harness.run_cache.caches import CACHED_FUNCTION
 from foundation_lab.experiments.harness.run_cache.fingerprint import (
     _PLAIN,
-    Variable,
+    VariablePath,
     _content,
     _Graph,
     _Hasher,
@@ -63,7 +63,7 @@ _MOST_LEVELS: Final = 4
 """The depth to which a variable is divided; below it, a value is one part."""
 
 
-class Part(NamedTuple):
+class VariablePart(NamedTuple):
     """A variable, or something within it: an attribute, a dict entry or a closure variable."""
 
     variable: str
@@ -73,17 +73,17 @@ class Part(NamedTuple):
         return self.variable.removesuffix(_HELD) + "".join(self.path).removesuffix(CONTENTS)
 
 
-def digests_of_parts(function: Any, arguments: dict[str, Any]) -> dict[Part, bytes]:
+def digests_of_parts(function: Any, arguments: dict[str, Any]) -> dict[VariablePart, bytes]:
     """Return the digest of each part of a model."""
     graph = _Graph(package_of(function))
     hasher = _PartHasher(graph)
     with ignoring_warnings():  # some objects warn when they are pickled
-        hasher.divide(Part(f"{getattr(function, '__name__', 'model')}{_HELD}"), function)
+        hasher.divide(VariablePart(f"{getattr(function, '__name__', 'model')}{_HELD}"), function)
         hasher.digest(arguments)  # they are copies, but their functions may read variables
         while graph.pending:
             variable, value, _ = graph.pending.popleft()
-            hasher.divide(Part(str(variable)), value)
-    return hasher.digests | {Part("os.environ"): hasher.digest(graph.found.environment)}
+            hasher.divide(VariablePart(str(variable)), value)
+    return hasher.digests | {VariablePart("os.environ"): hasher.digest(graph.found.environment)}
 
 
 def digest_of_definition(definition: object) -> bytes:
@@ -104,11 +104,11 @@ class _PartHasher(_Hasher):
 
     def __init__(self, graph: _Graph) -> None:
         super().__init__(graph, "the model")
-        self.digests: dict[Part, bytes] = {}
+        self.digests: dict[VariablePart, bytes] = {}
         self._filled: set[int] = set()
         self._classes: dict[str, Any] = {}
 
-    def divide(self, part: Part, value: Any, around: tuple[int, ...] = ()) -> None:
+    def divide(self, part: VariablePart, value: Any, around: tuple[int, ...] = ()) -> None:
         """Add the digests of a value's parts; `around` has the ids of the values that hold it."""
         if id(value) in around:
             return
@@ -116,9 +116,13 @@ class _PartHasher(_Hasher):
         if id(value) not in self._filled:
             self.digests[part] = self.digest(outline)
         if id(value) in self._filled or type(value) in _WITH_CONTENTS:
-            self.digests[Part(part.variable, (*part.path, CONTENTS))] = _digest_of_contents(value)
+            self.digests[VariablePart(part.variable, (*part.path, CONTENTS))] = _digest_of_contents(
+                value
+            )
         for name, member in members.items():
-            self.divide(Part(part.variable, (*part.path, name)), member, (*around, id(value)))
+            self.divide(
+                VariablePart(part.variable, (*part.path, name)), member, (*around, id(value))
+            )
 
     def _divided(self, value: Any) -> tuple[Any, dict[str, Any]]:
         """Split a value into an outline and its members, with keys such as ``.size``."""
@@ -156,7 +160,7 @@ class _PartHasher(_Hasher):
         return None
 
     def _class(self, cls: type) -> list[Any]:
-        variable = Variable(str(cls.__module__), cls.__qualname__)
+        variable = VariablePath(str(cls.__module__), cls.__qualname__)
         if self._graph.is_own(variable.module):
             self._graph.reach_global(
                 self._classes, variable._replace(path=variable.path + _HELD), cls

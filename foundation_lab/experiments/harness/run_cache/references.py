@@ -27,7 +27,7 @@ _COMPILED_READERS: Final = {
     "pandas": re.compile(r"read_(parquet|feather|orc|hdf)"),
     "h5py": re.compile(r"File"),
 }
-"""Functions that open files in compiled code, where `inputs.Watch` cannot see it."""
+"""Functions that open files in compiled code, where `inputs.InputWatch` cannot see it."""
 
 _READERS_OF_PATHLIB: Final = frozenset({"read_text", "read_bytes"})
 

@@ -32,7 +32,7 @@ import polars as pl
 from foundation_lab.analytics.run_metrics.outcome import Outcome
 from foundation_lab.errors import InvalidFile
 from foundation_lab.experiments.harness.run_cache.inputs import Input
-from foundation_lab.output.ownership import EXPERIMENT_MARK, RUNS, Kind
+from foundation_lab.output.ownership import EXPERIMENT_MARK, RUNS, OutputKind
 from foundation_lab.output.reservation import Output, reserved
 from foundation_lab.output.scratch import disk_named
 
@@ -49,7 +49,7 @@ _FOREIGN: Final = "was not written by an experiment, so it will not be changed"
 _START_OF_PARQUET: Final = b"PAR1"
 
 
-class Origin(NamedTuple):
+class CodeDigests(NamedTuple):
     """Digests of the code that makes a run."""
 
     product: str
@@ -68,21 +68,21 @@ class StoredRun(msgspec.Struct, omit_defaults=True):
         inputs: The files and environment variables that it read, and what cannot be checked.
     """
 
-    origin: Origin
+    origin: CodeDigests
     setting: str
     seed: int
     outcome: Outcome
     inputs: list[Input] = []
 
 
-class Refusal(NamedTuple):
+class MissReason(NamedTuple):
     """Why a stored run is not used, and whether the cause is that it cannot be checked."""
 
     reason: str
     is_unchecked: bool = False
 
 
-class Store:
+class CacheFolder:
     """An open folder.
 
     Attributes:
@@ -92,12 +92,12 @@ class Store:
     def __init__(self, file: BinaryIO, table: Output, results: Output) -> None:
         self.damaged = 0
         self._file, self._table, self._results = file, table, results
-        self._runs: defaultdict[tuple[Origin, int], list[StoredRun]] = defaultdict(list)
-        self._last_origins: dict[tuple[str, int], Origin | None] = {}
+        self._runs: defaultdict[tuple[CodeDigests, int], list[StoredRun]] = defaultdict(list)
+        self._last_origins: dict[tuple[str, int], CodeDigests | None] = {}
         self._input_now = cache(Input.now)
         self._load(table.path.with_name(RUNS))
 
-    def look_up(self, origin: Origin, setting: str, seed: int) -> Outcome | Refusal | None:
+    def look_up(self, origin: CodeDigests, setting: str, seed: int) -> Outcome | MissReason | None:
         """Return the outcome of a run, the reason why it is not valid, or ``None`` if it is new."""
         refusals = []
         for run in reversed(self._runs.get((origin, seed), [])):
@@ -108,7 +108,7 @@ class Store:
         if refusals:
             return refusals[0]
         if (setting, seed) in self._last_origins:
-            return Refusal(_change(self._last_origins[setting, seed], origin))
+            return MissReason(_change(self._last_origins[setting, seed], origin))
         return None
 
     def add(self, run: StoredRun) -> None:
@@ -153,12 +153,12 @@ class Store:
             case _:
                 self.damaged += 1
 
-    def _check_inputs(self, run: StoredRun) -> Refusal | None:
+    def _check_inputs(self, run: StoredRun) -> MissReason | None:
         for each in run.inputs:
             if each.kind == "unchecked":
-                return Refusal(each.name, is_unchecked=True)
+                return MissReason(each.name, is_unchecked=True)
             if self._input_now(each.kind, each.name) != each:
-                return Refusal(f"{each.subject} has changed")
+                return MissReason(f"{each.subject} has changed")
         return None
 
     def _append(self, text: str) -> None:
@@ -170,14 +170,14 @@ class Store:
 
 
 @contextmanager
-def opened(folder: Path) -> Iterator[Store]:
+def opened(folder: Path) -> Iterator[CacheFolder]:
     """Reserve a folder for this process, and create it if necessary.
 
     Raises:
         FileExistsError: Another process uses it, or it has other files of the same names.
         InvalidFile: A newer version wrote it.
     """
-    folder_of = partial(Kind, "folder", by_force=False)
+    folder_of = partial(OutputKind, "folder", by_force=False)
     with (
         reserved(folder / RUNS, folder_of(_objection_to_runs)) as runs,
         reserved(folder / TABLE, folder_of(_objection_to_table)) as table,
@@ -188,7 +188,7 @@ def opened(folder: Path) -> Iterator[Store]:
                 new.write_bytes(HEADER)
         # With a buffer, closing the file on a full disk would raise a second, unexplained error.
         with runs.path.open("ab", buffering=0) as file:
-            yield Store(file, table, results)
+            yield CacheFolder(file, table, results)
 
 
 def earlier_runs_in(folder: Path) -> Iterator[dict[str, Any]]:
@@ -205,7 +205,7 @@ def runs_in(folder: Path) -> Iterator[StoredRun]:
         yield from filter(None, map(_parsed, lines))
 
 
-def _change(stored: Origin | None, current: Origin) -> str:
+def _change(stored: CodeDigests | None, current: CodeDigests) -> str:
     if stored is None or stored.product != current.product:
         return "foundation-lab has changed"
     if stored.model != current.model:

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from typing import Final
 
-from foundation_lab.analytics.run_metrics.metrics import MET, Metric
+from foundation_lab.analytics.run_metrics.metrics import MET, RunMetric
 from foundation_lab.experiments.sweep.display.verdicts import Direction
 from foundation_lab.recording.objectives import names
 
 _MAXIMISED: Final = ("throughput", MET)
 
 
-def direction_of(metric: Metric, declared: Direction | None) -> Direction:
+def direction_of(metric: RunMetric, declared: Direction | None) -> Direction:
     """Return the declared direction, or else that of a built-in metric.
 
     Raises:
@@ -28,18 +28,18 @@ def direction_of(metric: Metric, declared: Direction | None) -> Direction:
     return direction
 
 
-def is_duration(metric: Metric) -> bool:
+def is_duration(metric: RunMetric) -> bool:
     """Return whether a metric is a built-in latency or wait, in seconds or in model time."""
     _, key = names.split(metric.name)
     return names.unit_of(key) == "time" and _is_built_in(metric)
 
 
-def is_cost(metric: Metric) -> bool:
+def is_cost(metric: RunMetric) -> bool:
     """Return whether a metric is the capacity that a resource had over time."""
     return names.split(metric.name)[1] == names.SLOT_SECONDS and _is_built_in(metric)
 
 
-def _built_in_direction(metric: Metric) -> Direction | None:
+def _built_in_direction(metric: RunMetric) -> Direction | None:
     _, key = names.split(metric.name)
     is_maximised = key in _MAXIMISED or names.higher_is_better(key)
     if is_maximised is None or not _is_built_in(metric):
@@ -47,5 +47,5 @@ def _built_in_direction(metric: Metric) -> Direction | None:
     return "max" if is_maximised else "min"
 
 
-def _is_built_in(metric: Metric) -> bool:
+def _is_built_in(metric: RunMetric) -> bool:
     return not metric.is_measured and metric.kind != "events"

@@ -25,9 +25,9 @@ from foundation_lab.units.values import OpenFigure
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from foundation_lab.analytics.run_metrics.metrics import Metric
+    from foundation_lab.analytics.run_metrics.metrics import RunMetric
     from foundation_lab.analytics.verdicts.limits import Limit
-    from foundation_lab.experiments.sweep.results import Results, Runs
+    from foundation_lab.experiments.sweep.results import Results, SettingRuns
 
 
 class Eligibility(NamedTuple):
@@ -43,7 +43,7 @@ class Eligibility(NamedTuple):
     """
 
     excluded: dict[int, str]
-    success: Metric | None
+    success: RunMetric | None
     success_rates: dict[int, float]
     failing: set[int]
     do_all_miss: bool = False
@@ -51,7 +51,7 @@ class Eligibility(NamedTuple):
 
 
 def eligibility_of(
-    results: Results, metric: Metric, limits: Sequence[Limit], confidence: float
+    results: Results, metric: RunMetric, limits: Sequence[Limit], confidence: float
 ) -> Eligibility:
     """Return which settings may be ranked by a metric."""
     # A seed that gave no value for any setting favours none of them.
@@ -86,8 +86,8 @@ def eligibility_of(
 
 def _given_success(
     results: Results,
-    metric: Metric,
-    success: Metric,
+    metric: RunMetric,
+    success: RunMetric,
     excluded: dict[int, str],
     *,
     limits: Sequence[Limit],
@@ -135,7 +135,7 @@ def _worse_of(first: Eligibility, second: Eligibility) -> Eligibility:
     return Eligibility(excluded, success, rates, first.failing | second.failing)
 
 
-def _flaw(runs: Runs, metric: Metric, usable_seeds: set[int]) -> str | None:
+def _flaw(runs: SettingRuns, metric: RunMetric, usable_seeds: set[int]) -> str | None:
     """Return why the runs of a setting do not give a sound estimate."""
     reasons = []
     for seed, outcome in sorted(runs.outcomes.items()):
@@ -158,7 +158,7 @@ def _flaw(runs: Runs, metric: Metric, usable_seeds: set[int]) -> str | None:
     return "it has no estimate" if estimate is None or math.isnan(estimate) else None
 
 
-def _miss(results: Results, runs: Runs, limits: Sequence[Limit]) -> str | None:
+def _miss(results: Results, runs: SettingRuns, limits: Sequence[Limit]) -> str | None:
     """Return why a setting does not pass. Only the `limits` of `best` apply to its estimates."""
     complete = list(runs.complete.values())
     limited = [(limit, results._metric(limit.metric)) for limit in limits]
@@ -178,7 +178,7 @@ def _miss(results: Results, runs: Runs, limits: Sequence[Limit]) -> str | None:
     return next((gap.statement for gap in judged.losses), None)
 
 
-def _successes_behind(metric: Metric, results: Results) -> list[Metric]:
+def _successes_behind(metric: RunMetric, results: Results) -> list[RunMetric]:
     """Return the success rates of the metric's own stream, and of the requests that feed it.
 
     A queue sees only the messages that reach it, so shedding half of the load at the door makes it
@@ -196,7 +196,7 @@ def _successes_behind(metric: Metric, results: Results) -> list[Metric]:
     return own + _success_of("", results)
 
 
-def _success_of(whose: str, results: Results) -> list[Metric]:
+def _success_of(whose: str, results: Results) -> list[RunMetric]:
     """Return the built-in success rate of a stream, if any run has it."""
     own = names.join(whose, "success")
     for name in (BUILT_IN + own, own):

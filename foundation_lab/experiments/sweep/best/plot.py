@@ -10,7 +10,7 @@ from foundation_lab.charts.palette import GREEN, GREY, RED
 from foundation_lab.charts.shapes.dots import MOST_LABELLED_ROWS
 from foundation_lab.experiments.harness.context import marked_if_partial, named
 from foundation_lab.experiments.sweep.best.ranking import BEST, COULD_BE_BEST, EXCLUDED, WORSE
-from foundation_lab.experiments.sweep.display.forest import Column, Style, forest_chart
+from foundation_lab.experiments.sweep.display.forest import ForestColumn, Style, forest_chart
 from foundation_lab.experiments.sweep.display.plot import Options
 
 if TYPE_CHECKING:
@@ -33,7 +33,7 @@ def chart_of(ranking: Ranking, headline: str, labels: Mapping[str, str] | None) 
     places = list(ranking.rows)[:MOST_LABELLED_ROWS]
     chart = forest_chart(
         replace(results, runs=[results.runs[place] for place in places]),
-        [Column(ranking.metric, list(map(ranking.verdict, places)), _STYLES)],
+        [ForestColumn(ranking.metric, list(map(ranking.verdict, places)), _STYLES)],
         named(results.name, f"settings ranked by {ranking.metric.title}"),
         Options(confidence=ranking.confidence, labels=labels),
     )

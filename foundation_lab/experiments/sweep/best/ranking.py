@@ -8,12 +8,12 @@ from typing import TYPE_CHECKING, Final
 
 from foundation_lab.experiments.sweep.best.eligibility import Eligibility, eligibility_of
 from foundation_lab.experiments.sweep.best.screening import Standing, screen
-from foundation_lab.recording.aggregates.intervals import Interval
+from foundation_lab.recording.aggregates.intervals import IntervalEstimate
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from foundation_lab.analytics.run_metrics.metrics import Metric
+    from foundation_lab.analytics.run_metrics.metrics import RunMetric
     from foundation_lab.analytics.verdicts.limits import Limit
     from foundation_lab.experiments.sweep.display.verdicts import Direction
     from foundation_lab.experiments.sweep.results import Results
@@ -29,7 +29,7 @@ class Ranking:
     """The settings of a sweep, ranked by a metric. Each is identified by its position."""
 
     results: Results
-    metric: Metric
+    metric: RunMetric
     direction: Direction
     limits: Sequence[Limit]
     confidence: float
@@ -40,7 +40,7 @@ class Ranking:
     def of(
         cls,
         results: Results,
-        metric: Metric,
+        metric: RunMetric,
         direction: Direction,
         limits: Sequence[Limit],
         confidence: float,
@@ -54,7 +54,7 @@ class Ranking:
         return cls(results, metric, direction, limits, confidence, eligibility, standings)
 
     @cached_property
-    def estimates(self) -> list[Interval]:
+    def estimates(self) -> list[IntervalEstimate]:
         """The estimate of each setting, with its interval."""
         return [self.metric.estimate(runs.finished, self.confidence) for runs in self.results.runs]
 

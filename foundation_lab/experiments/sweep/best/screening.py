@@ -21,14 +21,14 @@ from functools import cache
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from foundation_lab.experiments.sweep.cautions.sample_size import tail_clusters
-from foundation_lab.recording.aggregates.intervals import Interval
+from foundation_lab.recording.aggregates.intervals import IntervalEstimate
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from foundation_lab.analytics.run_metrics.metrics import Metric
+    from foundation_lab.analytics.run_metrics.metrics import RunMetric
     from foundation_lab.experiments.sweep.display.verdicts import Direction
-    from foundation_lab.experiments.sweep.results import Runs
+    from foundation_lab.experiments.sweep.results import SettingRuns
 
 MOST_SEEDS: Final = 10_000
 """A difference that needs more seeds than this is reported as too small to resolve."""
@@ -52,10 +52,10 @@ class Standing(NamedTuple):
             or else the two settings' own intervals, which are disjoint.
     """
 
-    difference: Interval = Interval()
+    difference: IntervalEstimate = IntervalEstimate()
     beaten_by: int | None = None
     more_seeds: int | None = None
-    evidence: tuple[Interval, ...] = ()
+    evidence: tuple[IntervalEstimate, ...] = ()
 
     @property
     def is_tied(self) -> bool:
@@ -64,7 +64,7 @@ class Standing(NamedTuple):
 
 
 def screen(
-    settings: Mapping[int, Runs], metric: Metric, direction: Direction, confidence: float
+    settings: Mapping[int, SettingRuns], metric: RunMetric, direction: Direction, confidence: float
 ) -> dict[int, Standing]:
     """Return the standing of each setting by its position, from the best estimate to the worst."""
     sign = 1 if direction == "min" else -1
@@ -74,14 +74,14 @@ def screen(
     order = sorted(settings, key=lambda place: sign * estimates[place])
 
     @cache
-    def difference(place: int, rival: int) -> Interval:
+    def difference(place: int, rival: int) -> IntervalEstimate:
         return metric.difference(settings[rival].paired_with(settings[place]), level)
 
     def wins_a_seed(place: int, rival: int) -> bool:
         pairs = map(metric.values, settings[place].paired_with(settings[rival]))
         return any(sign * pair[0] < sign * pair[-1] for pair in pairs if pair)
 
-    def evidence_against(place: int, rival: int) -> tuple[Interval, ...]:
+    def evidence_against(place: int, rival: int) -> tuple[IntervalEstimate, ...]:
         gap = difference(place, rival)
         if gap.low is None or gap.high is None:
             return (gap,) if gap.estimate == sign * math.inf else ()
@@ -110,7 +110,7 @@ def screen(
     return standings
 
 
-def seeds_to_separate(gap: Interval, seeds: int, level: float) -> int | None:
+def seeds_to_separate(gap: IntervalEstimate, seeds: int, level: float) -> int | None:
     """Return the further seeds that would detect a difference, if it is as large as it seems.
 
     The standard error shrinks with the square root of the number of seeds. Returns ``None`` if
@@ -133,7 +133,7 @@ def seeds_to_separate(gap: Interval, seeds: int, level: float) -> int | None:
     return totals[first] - seeds if first < len(totals) else None
 
 
-def _are_disjoint(first: Interval, second: Interval) -> bool:
+def _are_disjoint(first: IntervalEstimate, second: IntervalEstimate) -> bool:
     if first.low is None or first.high is None or second.low is None or second.high is None:
         return False
     return first.high < second.low or second.high < first.low

@@ -15,7 +15,7 @@ from foundation_lab.experiments.harness.bounds import figure_in
 from foundation_lab.experiments.harness.cells import (
     IN_UNIT_OF_METRIC,
     MOST_SETTINGS,
-    Difference,
+    DifferenceCell,
     Value,
     formatter_of,
     metric_words,
@@ -163,7 +163,7 @@ def _table(ranking: Ranking, frame: pl.DataFrame) -> Table:
     columns = [
         Column("setting", [results.labels[place] for place in ranking.rows], TEXT),
         Column("estimate", [Value(metric, row["estimate"]) for row in rows], unit, heading),
-        Column("difference", [Difference(metric, row) for row in rows], unit),
+        Column("difference", [DifferenceCell(metric, row) for row in rows], unit),
         Column("success", frame["success"] if shows_success else (), SHARE, "success rate"),
         Column("verdict", [_verdict(ranking, place) for place in ranking.rows], TEXT),
     ]

@@ -8,7 +8,7 @@ from typing import Final
 
 import numpy as np
 
-from foundation_lab.analytics.run_metrics.metrics import Metric
+from foundation_lab.analytics.run_metrics.metrics import RunMetric
 from foundation_lab.analytics.run_metrics.outcome import Outcome
 from foundation_lab.experiments.harness.settings import SEEDS
 from foundation_lab.experiments.sweep.cautions import run_length
@@ -29,7 +29,7 @@ _CHANCE: Final = 0.001
 """The significance level for clustering. It is strict because every setting is tested."""
 
 
-def on_clustered_tails(settings: Settings, metrics: Iterable[Metric]) -> Iterator[str]:
+def on_clustered_tails(settings: Settings, metrics: Iterable[RunMetric]) -> Iterator[str]:
     """Yield a caveat on the first percentile whose tail comes from only a few of the seeds.
 
     A busy queue produces its slow requests in rare, long bursts. If five runs hold 0, 0, 188, 12
@@ -52,7 +52,7 @@ def on_clustered_tails(settings: Settings, metrics: Iterable[Metric]) -> Iterato
             return
 
 
-def on_missing_intervals(settings: Settings, metrics: Sequence[Metric]) -> Iterator[str]:
+def on_missing_intervals(settings: Settings, metrics: Sequence[RunMetric]) -> Iterator[str]:
     """Yield a caveat on each percentile that has several seeds, but too few values beyond it."""
     for metric in metrics:
         texts = {}
@@ -69,7 +69,7 @@ def on_missing_intervals(settings: Settings, metrics: Sequence[Metric]) -> Itera
             )
 
 
-def on_few_seeds(settings: Settings, metric: Metric) -> Iterator[str]:
+def on_few_seeds(settings: Settings, metric: RunMetric) -> Iterator[str]:
     """Yield a caveat if there are intervals, but too few seeds to base a decision on them."""
     seeds = min((len(metric.values(runs)) for runs in settings.values()), default=0)
     if LEAST_RUNS <= seeds < _FEW_SEEDS:
@@ -79,7 +79,7 @@ def on_few_seeds(settings: Settings, metric: Metric) -> Iterator[str]:
         )
 
 
-def tail_clusters(metric: Metric, runs: Sequence[Outcome]) -> int | None:
+def tail_clusters(metric: RunMetric, runs: Sequence[Outcome]) -> int | None:
     """Return the number of runs that hold a percentile's tail, if they are too few."""
     samples = _samples(metric, runs)
     size = _tail_size(metric, samples)
@@ -89,19 +89,19 @@ def tail_clusters(metric: Metric, runs: Sequence[Outcome]) -> int | None:
     return holders if _is_clustered(holders, len(samples), size) else None
 
 
-def _has_long_bursts(metric: Metric, runs: Sequence[Outcome]) -> bool:
+def _has_long_bursts(metric: RunMetric, runs: Sequence[Outcome]) -> bool:
     """Return whether a clustered tail is more than the brief queueing of a quiet system."""
     is_large = _tail_size(metric, _samples(metric, runs)) >= _LONG_BURST * len(runs)
     return is_large or any(run_length.cautions({"": runs}))
 
 
-def _samples(metric: Metric, runs: Sequence[Outcome]) -> list[Sample]:
+def _samples(metric: RunMetric, runs: Sequence[Outcome]) -> list[Sample]:
     """Return the non-empty samples behind a percentile. Other metrics have none."""
     samples = (run.samples.get(metric.source) for run in runs if metric.kind == "percentile")
     return [sample for sample in samples if sample is not None and sample.counts]
 
 
-def _tail_size(metric: Metric, samples: Sequence[Sample]) -> float:
+def _tail_size(metric: RunMetric, samples: Sequence[Sample]) -> float:
     return sum(sum(sample.counts) for sample in samples) * min(metric.q, 1 - metric.q)
 
 

@@ -17,7 +17,7 @@ from foundation_lab.analytics.comparisons.settings import (
     common_changes,
     of_scenario,
 )
-from foundation_lab.analytics.comparisons.steps import Side, Step
+from foundation_lab.analytics.comparisons.steps import ComparisonStep, Side
 from foundation_lab.analytics.objectives.frame import SCHEMA
 from foundation_lab.analytics.objectives.table import ObjectiveTable
 from foundation_lab.experiments.harness.models.scenario import ScenarioModel
@@ -30,7 +30,7 @@ if TYPE_CHECKING:
 
     from foundation_lab.analytics.comparisons.criteria import Criteria
     from foundation_lab.analytics.comparisons.result import Changes
-    from foundation_lab.experiments.sweep.results import Results, Runs
+    from foundation_lab.experiments.sweep.results import Results, SettingRuns
 
 
 def changes_in_sweeps(
@@ -40,7 +40,7 @@ def changes_in_sweeps(
     places, later = _places(before, after), before if after is None else after
     old_values, edits = _differing_values(before, after, places)
     steps = [
-        Step(_side(before, old), _side(later, new), _label(later, new), edits)
+        ComparisonStep(_side(before, old), _side(later, new), _label(later, new), edits)
         for old, new in places
     ]
     if all(_is_one_recording(runs) for side in (before, later) for runs in side.runs):
@@ -89,13 +89,13 @@ def _label(results: Results, place: int) -> str:
     return printable(results.labels[place]) if len(results.runs) > 1 else ""
 
 
-def _is_one_recording(runs: Runs) -> bool:
+def _is_one_recording(runs: SettingRuns) -> bool:
     """Return whether a setting has no seeds to serve as replicates, but events to search."""
     return len(runs.seeds) == 1 and any(run.digest and not run.error for run in runs.finished)
 
 
 def _recordings(
-    before: Results, after: Results, steps: Sequence[Step]
+    before: Results, after: Results, steps: Sequence[ComparisonStep]
 ) -> Iterator[tuple[str, Any, Any]]:
     """Yield the runs of each step, of which only two need to be in memory at a time."""
     place, baseline = None, None
@@ -122,14 +122,14 @@ def _differing_values(
     )
 
 
-def _values_of(runs: Runs) -> Mapping[str, Any]:
+def _values_of(runs: SettingRuns) -> Mapping[str, Any]:
     if isinstance(runs.model, ScenarioModel):
         return of_scenario(json.loads(runs.model.json)) | {"seed": None}
     return runs.call.arguments if runs.call else {}
 
 
 def _objectives(
-    before: Results, after: Results | None, steps: Sequence[Step], values: tuple[str, str]
+    before: Results, after: Results | None, steps: Sequence[ComparisonStep], values: tuple[str, str]
 ) -> Objectives | None:
     """Return the table of a single sweep, or those of two sweeps one below the other."""
     if not any(side._objectives.targets for side in (before, after) if side is not None):

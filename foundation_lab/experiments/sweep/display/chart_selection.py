@@ -17,7 +17,7 @@ from foundation_lab.experiments.sweep.display.conclusion import (
     listed,
     main_finding,
 )
-from foundation_lab.experiments.sweep.display.forest import Column, forest_chart
+from foundation_lab.experiments.sweep.display.forest import ForestColumn, forest_chart
 from foundation_lab.experiments.sweep.display.parameters import parameters_of, varied
 from foundation_lab.experiments.sweep.display.plot import (
     curves_chart,
@@ -79,7 +79,7 @@ def chart_of_columns(
     if not shown:
         chart = empty_chart(title, results.shortfall or "No runs completed.")
     elif is_forest:
-        judged = [Column.against_baseline(column, results) for column in shown]
+        judged = [ForestColumn.against_baseline(column, results) for column in shown]
         chart = forest_chart(results, judged, title, options)
     else:
         chart = curves_chart(results, metrics, title, options)

@@ -14,7 +14,7 @@ from foundation_lab.experiments.sweep.display.verdicts import marks_in
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
-    from foundation_lab.analytics.run_metrics.metrics import Metric
+    from foundation_lab.analytics.run_metrics.metrics import RunMetric
     from foundation_lab.charts.drawing.chart import Chart
     from foundation_lab.charts.drawing.marks import Symbol
     from foundation_lab.experiments.sweep.display.plot import Options
@@ -41,21 +41,21 @@ _STYLES: Final[dict[str | None, Style]] = {
 }
 
 
-class Column(NamedTuple):
+class ForestColumn(NamedTuple):
     """A metric, with the verdict on each setting and the style of each verdict."""
 
-    metric: Metric
+    metric: RunMetric
     verdicts: Sequence[str | None]
     styles: Mapping[str | None, Style]
 
     @classmethod
-    def against_baseline(cls, judged: Judged, results: Results) -> Column:
+    def against_baseline(cls, judged: Judged, results: Results) -> ForestColumn:
         """Return the column that compares each setting with the first."""
         return cls(judged.metric, [None, *marks_in(judged, results)[1:]], _STYLES)
 
 
 def forest_chart(
-    results: Results, columns: Sequence[Column], title: str, options: Options
+    results: Results, columns: Sequence[ForestColumn], title: str, options: Options
 ) -> Chart:
     """Return the estimates of some metrics with their intervals, coloured by their verdicts."""
     linear = replace(options, log_y=False)
@@ -78,7 +78,7 @@ def _names_of_rows(results: Results, options: Options) -> list[str]:
     return names
 
 
-def _column(column: Column, panel: Estimates) -> dots.Column:
+def _column(column: ForestColumn, panel: Estimates) -> dots.DotColumn:
     marks = []
     if panel.shows_runs:
         runs = [(row, *run) for row, own in enumerate(panel.by_seed) for run in own.items()]
@@ -92,7 +92,7 @@ def _column(column: Column, panel: Estimates) -> dots.Column:
             plain = dots.Dots(name, rows, values, interval=(ends[0], ends[1]), labels=labels)
             marks.append(replace(plain, colour=colour, symbol=symbol))
     limits = [f"black line: limit of {text}" for text in panel.limits.values()]
-    return dots.Column(
+    return dots.DotColumn(
         panel.quantity,
         panel.unit,
         marks,

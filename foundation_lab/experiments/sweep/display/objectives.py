@@ -17,21 +17,21 @@ from foundation_lab.analytics.verdicts.single_run import as_objective
 from foundation_lab.experiments.sweep.display.parameters import varied
 from foundation_lab.prose import Note, code
 from foundation_lab.recording.objectives import names
-from foundation_lab.units.clock import Clock, clock_in
+from foundation_lab.units.clock import WallClock, clock_in
 from foundation_lab.units.formatting import joined, unit_of
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-    from foundation_lab.analytics.objectives.table import Cell
-    from foundation_lab.analytics.run_metrics.metrics import Metric
+    from foundation_lab.analytics.objectives.table import ObjectiveCell
+    from foundation_lab.analytics.run_metrics.metrics import RunMetric
     from foundation_lab.experiments.sweep.results import Results
 
 _SKETCH_ERROR: Final = 0.016
 """The relative error of a percentile in a run that kept only aggregates."""
 
 _UNITS: Final[dict[str, Unit]] = {"s": "seconds", "1/s": "rate", "%": "share", "": "number"}
-"""The unit of a target, by `Metric.unit`."""
+"""The unit of a target, by `RunMetric.unit`."""
 
 
 def table_of(results: Results) -> ObjectiveTable:
@@ -60,10 +60,10 @@ def table_of(results: Results) -> ObjectiveTable:
     return ObjectiveTable(settings, [_check(each, Outcome(), clock).target for each in unjudged])
 
 
-def tightest_first(cells: Iterable[Cell]) -> list[Cell]:
+def tightest_first(cells: Iterable[ObjectiveCell]) -> list[ObjectiveCell]:
     """Return the missed objectives, and then the others by how close their worst run came."""
 
-    def room(cell: Cell) -> tuple[bool, float]:
+    def room(cell: ObjectiveCell) -> tuple[bool, float]:
         target, worst = cell.target, cell.worst
         if worst is None:
             return cell.verdict != "missed", math.inf
@@ -82,13 +82,13 @@ def _unless_met(check: Check) -> Check:
     return Check(check.target, met=False, undecided="the sweep was interrupted")
 
 
-def _clock_for(verdict: Verdict, run: Outcome) -> Clock:
+def _clock_for(verdict: Verdict, run: Outcome) -> WallClock:
     """Return the clock for the period of an objective. An outcome does not know its length."""
     latest = max(verdict.start or 0.0, verdict.until or 0.0)
     return clock_in(unit_of(latest) if run.time_unit else None, None, latest)
 
 
-def targets_on(metric: Metric, results: Results, *, with_windows: bool = False) -> list[Target]:
+def targets_on(metric: RunMetric, results: Results, *, with_windows: bool = False) -> list[Target]:
     """Return the objectives and limits on a metric, by default only those for the whole run."""
     whose, key = names.split(metric.name)
     # With a single client, ``p99`` and ``web.p99`` are one metric, unless it is the user's own.

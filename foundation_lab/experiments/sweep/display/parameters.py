@@ -12,7 +12,7 @@ from foundation_lab.units.quantities import as_seconds, per_second
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
-    from foundation_lab.experiments.sweep.results import Runs
+    from foundation_lab.experiments.sweep.results import SettingRuns
 
 
 class Parameter(NamedTuple):
@@ -41,7 +41,7 @@ class Parameter(NamedTuple):
         return text if self.name == VARIANT else f"{self.short_name}={text}"
 
 
-def parameters_of(runs: Sequence[Runs]) -> list[Parameter]:
+def parameters_of(runs: Sequence[SettingRuns]) -> list[Parameter]:
     """Return all names of some settings, in the order of their first use."""
     settings = [each.setting for each in runs]
     names = list(dict.fromkeys(name for setting in settings for name in setting))
@@ -59,12 +59,12 @@ def parameters_of(runs: Sequence[Runs]) -> list[Parameter]:
     return parameters
 
 
-def varied(runs: Sequence[Runs]) -> list[Parameter]:
+def varied(runs: Sequence[SettingRuns]) -> list[Parameter]:
     """Return the parameters that have several values."""
     return [each for each in parameters_of(runs) if each.varies]
 
 
-def are_alternatives(runs: Sequence[Runs]) -> bool:
+def are_alternatives(runs: Sequence[SettingRuns]) -> bool:
     """Return whether the settings are alternatives to the first, rather than combinations.
 
     They are if each changes one parameter of the first, if the first leaves all varied parameters
@@ -82,7 +82,7 @@ def are_alternatives(runs: Sequence[Runs]) -> bool:
     return are_single_changes or starts_from_defaults or are_variants or len(runs) == 2
 
 
-def unit_of_parameter(parameter: Parameter, runs: Sequence[Runs]) -> str:
+def unit_of_parameter(parameter: Parameter, runs: Sequence[SettingRuns]) -> str:
     """Return the unit that the values or the scenario state; an empty text if neither does."""
     values = [each.setting[parameter.name] for each in runs]
     if not all(isinstance(value, int | float) for value in values):

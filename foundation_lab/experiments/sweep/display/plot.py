@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final
 
 from foundation_lab.charts.shapes import curves
-from foundation_lab.charts.shapes.curves import Curve, Limit, Panel
+from foundation_lab.charts.shapes.curves import Curve, LimitLine, Panel
 from foundation_lab.charts.shapes.lines import lines
 from foundation_lab.charts.shapes.scale import calls_for_logarithms
 from foundation_lab.errors import UnknownName
@@ -21,7 +21,7 @@ from foundation_lab.experiments.sweep.display.parameters import (
     parameters_of,
     unit_of_parameter,
 )
-from foundation_lab.recording.aggregates.intervals import Interval
+from foundation_lab.recording.aggregates.intervals import IntervalEstimate
 from foundation_lab.recording.objectives.names import SLOT_SECONDS
 from foundation_lab.units.formatting import count_text
 from foundation_lab.units.values import NUMBER, OpenFigure
@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
 
     from foundation_lab.analytics.objectives.table import Target
-    from foundation_lab.analytics.run_metrics.metrics import Metric
+    from foundation_lab.analytics.run_metrics.metrics import RunMetric
     from foundation_lab.charts.drawing.chart import Chart
     from foundation_lab.experiments.sweep.results import Results
 
@@ -77,7 +77,7 @@ class Options:
 
 
 def curves_chart(
-    results: Results, metrics: Sequence[Metric], title: str, options: Options
+    results: Results, metrics: Sequence[RunMetric], title: str, options: Options
 ) -> Chart:
     """Return a chart with a panel for each metric, over the values of one parameter."""
     parameters = parameters_of(results.runs)
@@ -98,7 +98,7 @@ def curves_chart(
     return lines(title, axis, panels, notes=notes, most_panels=len(panels))
 
 
-def subject_of(metrics: Sequence[Metric], parameters: Sequence[Parameter]) -> str:
+def subject_of(metrics: Sequence[RunMetric], parameters: Sequence[Parameter]) -> str:
     """Return what a chart shows, such as ``mean latency by slots and rate``."""
     what = listed([metric.title for metric in metrics]) if metrics else "results"
     varied = [each.short_name for each in parameters if each.varies]
@@ -185,7 +185,7 @@ def _panel(
         values.unit,
         [*clouds, *estimated],
         quantity=values.quantity,
-        limits=[Limit(limit, f"limit {text}") for limit, text in values.limits.items()],
+        limits=[LimitLine(limit, f"limit {text}") for limit, text in values.limits.items()],
         like=latency if values.metric.is_latency else 0,
         from_zero=len(set(_finite(each.estimate for each in values.found))) == 1,
         is_log=values.is_log,
@@ -206,12 +206,12 @@ class Estimates:
         remark: What the panel leaves out.
     """
 
-    def __init__(self, metric: Metric, results: Results, options: Options) -> None:
+    def __init__(self, metric: RunMetric, results: Results, options: Options) -> None:
         self.metric, label = metric, options.label(metric.name)
         self.quantity, self.unit = _name_and_unit(metric.title, label, FRAME_UNITS[metric.unit])
         found = [metric.estimate(runs.finished, options.confidence) for runs in results.runs]
         # Bounds have no point to draw, and would only stretch the axis.
-        self.found = [Interval() if each.estimate is None else each for each in found]
+        self.found = [IntervalEstimate() if each.estimate is None else each for each in found]
         self.by_seed: list[dict[int, float]] = [
             {
                 seed: value

@@ -18,7 +18,7 @@ from foundation_lab.charts.svg.elements import safe
 from foundation_lab.documents import html
 from foundation_lab.documents.blocks import Paragraph, Role
 from foundation_lab.documents.table import Column, Table
-from foundation_lab.experiments.harness.cells import Difference, Range, Value, unit_of
+from foundation_lab.experiments.harness.cells import DifferenceCell, Range, Value, unit_of
 from foundation_lab.experiments.sweep.display.verdicts import TONES, marks_in
 from foundation_lab.units.formatting import count_text
 from foundation_lab.units.values import TEXT
@@ -133,9 +133,9 @@ def _blocks(
     return [Table(table), Paragraph(list(_on_runs(results, columns, place)), Role.FOOTER)]
 
 
-def _difference(column: Judged, place: int) -> Difference:
+def _difference(column: Judged, place: int) -> DifferenceCell:
     tone = TONES.get(column.verdicts[place])
-    return Difference(column.metric, column.rows[place], column.movement(place), tone)
+    return DifferenceCell(column.metric, column.rows[place], column.movement(place), tone)
 
 
 def _on_runs(results: Results, columns: Sequence[Judged], place: int) -> Iterator[str]:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from foundation_lab.analytics.comparisons.replicates import Contrast, Profile
+from foundation_lab.analytics.comparisons.replicates import Contrast, RunTallies
 from foundation_lab.analytics.run_metrics.outcome import LATENCY
 from foundation_lab.analytics.run_metrics.publishers import journeys_of_publishers, waiting_clients
 from foundation_lab.analytics.streams.account import idle
@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from foundation_lab.analytics.run_metrics.outcome import Outcome
     from foundation_lab.analytics.streams.account import Client
     from foundation_lab.analytics.streams.marking import Thresholds
-    from foundation_lab.experiments.sweep.results import Runs
+    from foundation_lab.experiments.sweep.results import SettingRuns
 
 
 def family_of(prefix: str, outcomes: Sequence[Outcome]) -> tuple[str, tuple[str, ...]]:
@@ -48,7 +48,7 @@ def family_of(prefix: str, outcomes: Sequence[Outcome]) -> tuple[str, tuple[str,
 
 
 def contrasts_of(
-    names: Sequence[str], settings: Sequence[Runs], base: Runs, thresholds: Thresholds
+    names: Sequence[str], settings: Sequence[SettingRuns], base: SettingRuns, thresholds: Thresholds
 ) -> dict[Contrast, int]:
     """Return some streams of each setting that has several runs, with the setting's position."""
     found: dict[Contrast, int] = {}
@@ -82,10 +82,10 @@ def _totals(run: Outcome, name: str) -> Client:
     return idle(name, run.total.seconds if run.total else 0.0)
 
 
-def _profiles(outcomes: Sequence[Outcome], name: str) -> list[Profile]:
+def _profiles(outcomes: Sequence[Outcome], name: str) -> list[RunTallies]:
     profiles = []
     for run in outcomes:
         totals, latencies = _totals(run, name), run.samples.get(join(name, LATENCY))
         has_backlog = not totals.stuck and run.backlog_of(totals).has_built_up
-        profiles.append(Profile.of_totals(totals, latencies, has_backlog=has_backlog))
+        profiles.append(RunTallies.of_totals(totals, latencies, has_backlog=has_backlog))
     return profiles

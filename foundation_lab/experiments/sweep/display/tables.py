@@ -13,7 +13,7 @@ from foundation_lab.experiments.harness.bounds import rows_in
 from foundation_lab.experiments.harness.cells import (
     IN_UNIT_OF_METRIC,
     MOST_SETTINGS,
-    Difference,
+    DifferenceCell,
     Range,
     Rated,
     Value,
@@ -40,10 +40,10 @@ if TYPE_CHECKING:
 
     import polars as pl
 
-    from foundation_lab.analytics.run_metrics.metrics import Metric
+    from foundation_lab.analytics.run_metrics.metrics import RunMetric
     from foundation_lab.documents.blocks import Block
     from foundation_lab.experiments.sweep.display.verdicts import Judged
-    from foundation_lab.experiments.sweep.results import Results, Runs
+    from foundation_lab.experiments.sweep.results import Results, SettingRuns
 
 _BRACKETS: Final = "brackets show 95 % confidence intervals"
 _MARKED_BY_SIZE: Final = (
@@ -133,7 +133,7 @@ def _cells(
             yield Remarked(value, f" ({mark})") if mark else value
 
 
-def _scenario(runs: Runs) -> Any:
+def _scenario(runs: SettingRuns) -> Any:
     return json.loads(getattr(runs.model, "json", None) or "{}")
 
 
@@ -163,7 +163,7 @@ def _on_defaults(results: Results) -> str:
     return values and f"all runs have {values}"
 
 
-def _estimates(results: Results, metrics: Sequence[Metric]) -> Table:
+def _estimates(results: Results, metrics: Sequence[RunMetric]) -> Table:
     """Return `Results.summary`, with a group of rows for each metric."""
     summary = results.summary(*(metric.name for metric in metrics))
     rows, settings = rows_in(summary), len(results.runs)
@@ -175,7 +175,7 @@ def _estimates(results: Results, metrics: Sequence[Metric]) -> Table:
         for at, metric in enumerate(metrics)
     ]
     differences = [
-        Difference(each.metric, row, each.movement(at), TONES.get(each.verdicts[at]))
+        DifferenceCell(each.metric, row, each.movement(at), TONES.get(each.verdicts[at]))
         for each in judged
         for at, row in enumerate(each.rows)
     ]
@@ -213,7 +213,7 @@ def _estimates(results: Results, metrics: Sequence[Metric]) -> Table:
     )
 
 
-def _spreads(pairs: Sequence[tuple[Metric, dict[str, Any]]]) -> list[Range]:
+def _spreads(pairs: Sequence[tuple[RunMetric, dict[str, Any]]]) -> list[Range]:
     """Return the ranges across seeds, unless a forecast's range or the verdicts take their room."""
     if any(row["met"] is not None or "range_low" in row for _, row in pairs):
         return []

@@ -9,13 +9,13 @@ import numpy as np
 
 from foundation_lab.charts.drawing.timeline import Timeline
 from foundation_lab.charts.palette import BLACK
-from foundation_lab.charts.shapes.curves import Curve, Panel, Span
+from foundation_lab.charts.shapes.curves import Curve, Panel, Shading
 from foundation_lab.charts.shapes.scale import first
 from foundation_lab.charts.shapes.timeline import timeline
 from foundation_lab.experiments.harness.cells import MOST_SETTINGS
 from foundation_lab.experiments.sweep.display.verdicts import TimeSeries
 from foundation_lab.recording.frames.dataframes import Backdrop, backdrop_of_runs, backdrop_of_seeds
-from foundation_lab.units.clock import Clock
+from foundation_lab.units.clock import WallClock
 from foundation_lab.units.values import PER_SECOND
 
 if TYPE_CHECKING:
@@ -48,7 +48,7 @@ def successes_over_time(results: Results) -> Chart | None:
 
     rows = []
     for label, of_seeds in series.items():
-        spans = [Span(*fault) for fault in kept[label][0].faults]
+        spans = [Shading(*fault) for fault in kept[label][0].faults]
         panel = Panel(label, PER_SECOND, [_curve(of_seeds)], quantity="successful requests")
         rows.append(replace(panel, spans=spans, floor=top, height=_HEIGHT))
     backdrop = Backdrop(
@@ -63,7 +63,7 @@ def successes_over_time(results: Results) -> Chart | None:
         label: backdrop_of_seeds([backdrop._replace(actions=run.actions) for run in kept[label]])
         for label in labels
     }
-    time = Timeline(Clock(), period, backdrop_of_runs(by_setting))
+    time = Timeline(WallClock(), period, backdrop_of_runs(by_setting))
     return timeline(_TITLE, time, rows, notes=notes)
 
 

@@ -30,10 +30,10 @@ from foundation_lab.recording.work.kinds import MESSAGES
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from foundation_lab.analytics.run_metrics.metrics import Metric
+    from foundation_lab.analytics.run_metrics.metrics import RunMetric
     from foundation_lab.analytics.run_metrics.outcome import Outcome
     from foundation_lab.documents.cells import Tone
-    from foundation_lab.experiments.sweep.results import Results, Runs
+    from foundation_lab.experiments.sweep.results import Results, SettingRuns
     from foundation_lab.recording.aggregates.sketch import Floats
 
 Verdict: TypeAlias = Literal["better", "worse", "higher", "lower", "same"]
@@ -91,7 +91,7 @@ class Judged(NamedTuple):
     The verdict is ``None`` for the baseline, and where there is nothing to compare.
     """
 
-    metric: Metric
+    metric: RunMetric
     rows: list[Row]
     verdicts: list[Verdict | None]
 
@@ -163,7 +163,7 @@ def by_stream(results: Results, columns: list[Judged]) -> list[Judged]:
     publishers = list(journeys_of_publishers(results._outcomes).values())
     streams_of |= {f"{queue}.success": publishers for queue in results.consumers}
     usual = [metric.name for metric in results.metrics()]
-    chosen: dict[Metric, Judged] = {}
+    chosen: dict[RunMetric, Judged] = {}
     for total in (_under_publisher(column, results, publishers) for column in columns):
         streams = [] if total.metric.is_measured else streams_of.get(total.metric.name, [])
         names = [f"{stream}.{total.metric.name.rpartition('.')[2]}" for stream in streams]
@@ -214,7 +214,7 @@ def judge(
     return judged
 
 
-def judged_rows(metric: Metric, rows: list[Row], results: Results) -> Judged:
+def judged_rows(metric: RunMetric, rows: list[Row], results: Results) -> Judged:
     """Return the verdicts on a metric, given its rows of `Results.summary`."""
     verdicts = [_verdict(metric, row, rows[0], results._thresholds) for row in rows]
     if metric.is_latency:
@@ -222,7 +222,7 @@ def judged_rows(metric: Metric, rows: list[Row], results: Results) -> Judged:
     return Judged(metric, rows, verdicts)
 
 
-def has_mark(metric: Metric, row: Row, baseline: Row, thresholds: Thresholds = USUAL) -> bool:
+def has_mark(metric: RunMetric, row: Row, baseline: Row, thresholds: Thresholds = USUAL) -> bool:
     """Return whether a row of `Results.summary` gets a mark, in tables and on pages alike."""
     if row["difference"] is None or metric.is_negligible(row["difference"], baseline["estimate"]):
         return False
@@ -277,7 +277,7 @@ def tentative_verdicts(column: Judged, results: Results) -> list[Verdict | None]
     return _allowing_for_failures(verdicts, metric, results) if metric.is_latency else verdicts
 
 
-def rated_direction(metric: Metric) -> Direction | None:
+def rated_direction(metric: RunMetric) -> Direction | None:
     """Return the good direction of a metric whose changes are marked as better or worse."""
     if metric.is_latency:
         return "min"
@@ -290,7 +290,7 @@ def rated_direction(metric: Metric) -> Direction | None:
 
 
 def is_large(
-    metric: Metric, difference: float, baseline: float, thresholds: Thresholds = USUAL
+    metric: RunMetric, difference: float, baseline: float, thresholds: Thresholds = USUAL
 ) -> bool:
     """Return whether a difference between two single runs counts."""
     name, before, after, *_ = metric.test_of(baseline, difference, None, thresholds)
@@ -300,7 +300,7 @@ def is_large(
     return bool(is_marked(name, before, after, thresholds.visible, is_clear=is_clear))
 
 
-def in_order(metrics: Sequence[Metric], results: Results) -> list[Metric]:
+def in_order(metrics: Sequence[RunMetric], results: Results) -> list[RunMetric]:
     """Return the user's own metrics first, and then those of the work that changed most."""
     if len({metric.whose or "" for metric in metrics}) <= 1:
         return _sorted(metrics, {})
@@ -315,14 +315,14 @@ def _by_change(columns: list[Judged]) -> list[Judged]:
     return [column_of[metric] for metric in _sorted(list(column_of), tables)]
 
 
-def _sorted(metrics: Sequence[Metric], tables: dict[Metric, list[Row]]) -> list[Metric]:
+def _sorted(metrics: Sequence[RunMetric], tables: dict[RunMetric, list[Row]]) -> list[RunMetric]:
     changes = {metric.whose or "": 0.0 for metric in metrics}
     for metric, rows in tables.items():
         changes[metric.whose or ""] = max(changes[metric.whose or ""], _change(metric, rows))
     return sorted(metrics, key=lambda each: (not each.is_measured, -changes[each.whose or ""]))
 
 
-def _change(metric: Metric, rows: list[Row]) -> float:
+def _change(metric: RunMetric, rows: list[Row]) -> float:
     """Return the largest clear change of a success rate or a latency, from 0 to 1."""
     baseline, *others = rows
     marked = [row["estimate"] for row in others if has_mark(metric, row, baseline)]
@@ -370,7 +370,7 @@ def with_final_success(results: Results) -> Results:
         ends = tuple(map(of_outcome, outcome.ends))
         return msgspec.structs.replace(outcome, figures=figures, ends=ends)
 
-    def of_runs(runs: Runs) -> Runs:
+    def of_runs(runs: SettingRuns) -> SettingRuns:
         outcomes = {seed: of_outcome(outcome) for seed, outcome in runs.outcomes.items()}
         return replace(runs, outcomes=outcomes)
 
@@ -395,7 +395,7 @@ def final_success(outcome: Outcome) -> float | None:
     return 0.0 if any(each.standstill is not None for each in outcome.clients) else None
 
 
-def _verdict(metric: Metric, row: Row, baseline: Row, thresholds: Thresholds) -> Verdict | None:
+def _verdict(metric: RunMetric, row: Row, baseline: Row, thresholds: Thresholds) -> Verdict | None:
     if row["difference"] is None:
         return None
     return (
@@ -405,7 +405,7 @@ def _verdict(metric: Metric, row: Row, baseline: Row, thresholds: Thresholds) ->
     )
 
 
-def _rating(metric: Metric, difference: float) -> Verdict:
+def _rating(metric: RunMetric, difference: float) -> Verdict:
     is_higher = difference > 0
     if direction := rated_direction(metric):
         return "better" if is_higher == (direction == "max") else "worse"
@@ -413,7 +413,7 @@ def _rating(metric: Metric, difference: float) -> Verdict:
 
 
 def _allowing_for_failures(
-    verdicts: list[Verdict | None], latency: Metric, results: Results
+    verdicts: list[Verdict | None], latency: RunMetric, results: Results
 ) -> list[Verdict | None]:
     """Return the verdicts on a latency, neutral where the faster setting failed many requests."""
     if not latency.has_outcomes:

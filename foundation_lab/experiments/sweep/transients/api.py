@@ -12,7 +12,7 @@ from foundation_lab.experiments.sweep.cautions import run_length
 from foundation_lab.experiments.sweep.reruns import repeat
 from foundation_lab.experiments.sweep.transients import rule, wording
 from foundation_lab.experiments.sweep.transients.curves import Course, Curves, band, curves_of
-from foundation_lab.experiments.sweep.transients.wording import Row
+from foundation_lab.experiments.sweep.transients.wording import StreamCurves
 from foundation_lab.prose import code, printable_note
 from foundation_lab.units.values import SECONDS
 
@@ -59,7 +59,7 @@ def warm_up(results: Results, batch: int) -> pl.DataFrame:
     return repeats.result([row.place for row in rows], frame, about)
 
 
-def _rows(results: Results, repeats: Repeats[Curves]) -> Iterator[Row]:
+def _rows(results: Results, repeats: Repeats[Curves]) -> Iterator[StreamCurves]:
     for place, by_seed in enumerate(repeats.by_setting):
         by_stream: dict[str, list[Course]] = {}
         for run in by_seed.values():
@@ -73,10 +73,10 @@ def _rows(results: Results, repeats: Repeats[Curves]) -> Iterator[Row]:
                 found = rule.Transient(rule.NOT_SETTLED)
             else:
                 found = rule.transient_in(curves, faults)
-            yield Row(place, repeats.labels[place], stream, curves, found)
+            yield StreamCurves(place, repeats.labels[place], stream, curves, found)
 
 
-def _lines(rows: list[Row], repeats: Repeats[Curves]) -> pl.DataFrame:
+def _lines(rows: list[StreamCurves], repeats: Repeats[Curves]) -> pl.DataFrame:
     """Return the curves as `AcrossSeeds.lines`."""
     first = repeats.every[0]
     settings = pl.Enum(list(dict.fromkeys(repeats.labels)))  # each keeps its colour in all plots

@@ -42,7 +42,7 @@ class Course(NamedTuple):
         return np.where(is_inside, self.values[self.edges[1:-1].searchsorted(times)], np.nan)
 
 
-class Fault(NamedTuple):
+class InjectedFault(NamedTuple):
     """An injected fault."""
 
     start: float
@@ -66,7 +66,7 @@ class Curves(NamedTuple):
     unit: str
     has_times: bool = True
     clock_unit: Unit | None = None
-    faults: Sequence[Fault] = ()
+    faults: Sequence[InjectedFault] = ()
 
     @property
     def are_lists(self) -> bool:
@@ -92,7 +92,9 @@ def curves_of(run: Recording | pl.DataFrame, windows: int) -> Curves:
         _measured(streams, begin, end, windows),
         "model time" if has_unknown_unit(run) else SECONDS,
         clock_unit=run.clock.unit,
-        faults=[Fault(*row) for row in fault_spans(run).select(*Fault._fields).rows()],
+        faults=[
+            InjectedFault(*row) for row in fault_spans(run).select(*InjectedFault._fields).rows()
+        ],
     )
 
 

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from foundation_lab.analytics.stats.floats import Numbers
-    from foundation_lab.experiments.sweep.transients.curves import Course, Fault
+    from foundation_lab.experiments.sweep.transients.curves import Course, InjectedFault
 
 SETTLED: Final = "settled"
 NOT_SETTLED: Final = "not settled"
@@ -61,12 +61,12 @@ class Transient(NamedTuple):
 
     verdict: str
     end: float | None = None
-    hidden: Sequence[Fault] = ()
-    mistaken: Sequence[Fault] = ()
+    hidden: Sequence[InjectedFault] = ()
+    mistaken: Sequence[InjectedFault] = ()
     surge: float | None = None
 
 
-def transient_in(curves: Sequence[Course], faults: Sequence[Fault]) -> Transient:
+def transient_in(curves: Sequence[Course], faults: Sequence[InjectedFault]) -> Transient:
     """Return the warm-up in the curves of several seeds, without any effect of faults."""
     # A fault also delays the work in flight, which may belong to the window before it.
     window = curves[0].edges[1] - curves[0].edges[0]

@@ -29,7 +29,7 @@ _PROBLEMS: Final = {
 """The statement and the advice for each verdict that gives no warm-up, the worse one first."""
 
 
-class Row(NamedTuple):
+class StreamCurves(NamedTuple):
     """One stream in one setting: its position and name, the seeds' curves, and what was found."""
 
     place: int
@@ -39,7 +39,7 @@ class Row(NamedTuple):
     found: Transient
 
 
-def conclusion(rows: Sequence[Row], runs: Sequence[Curves]) -> tuple[str, ...]:
+def conclusion(rows: Sequence[StreamCurves], runs: Sequence[Curves]) -> tuple[str, ...]:
     """Return clauses on the worst verdicts and on the longest warm-up."""
     if not rows:
         return ("no work finished, so there is no curve",)
@@ -56,7 +56,7 @@ def conclusion(rows: Sequence[Row], runs: Sequence[Curves]) -> tuple[str, ...]:
     return (f"no warm-up is needed: the average across seeds is level from the start{apart}",)
 
 
-def cautions(rows: Sequence[Row], run: Curves) -> Iterator[Note]:
+def cautions(rows: Sequence[StreamCurves], run: Curves) -> Iterator[Note]:
     """Yield caveats on faults and surges within a warm-up, and on faults that looked like one."""
     if hidden := [(each.kind, each.service) for row in rows for each in row.found.hidden]:
         yield Note(
@@ -79,12 +79,12 @@ def cautions(rows: Sequence[Row], run: Curves) -> Iterator[Note]:
             return
 
 
-def series_name(row: Row, run: Curves) -> str:
+def series_name(row: StreamCurves, run: Curves) -> str:
     """Return the name of a row's curve."""
     return row.stream if run.are_lists else f"{row.stream} mean latency"
 
 
-def _subject(row: Row, run: Curves) -> str:
+def _subject(row: StreamCurves, run: Curves) -> str:
     text = code(row.stream) if run.are_lists else f"{code(row.stream)} latency"
     return f"with {code(row.setting)}, {text}" if row.setting else text
 

@@ -30,9 +30,9 @@ from foundation_lab.formats.logs.layouts.variables import (
     URL,
     WORD,
     WORDS,
+    LineField,
     Piece,
     Syntax,
-    Variable,
 )
 from foundation_lab.recording.texts.headers import MONTH_NUMBERS
 from foundation_lab.tables.roles.dialects import Dialect
@@ -113,9 +113,9 @@ def compile_format(text: str, syntax: Syntax, name: str) -> LineFormat:
     text = "\n".join(filter(None, lines))
     pieces = _name_once(syntax.split(text.removesuffix(SKIPPED)))
     pieces = [_cut_before_query(*pair) for pair in pairwise([*pieces, ""])]
-    form = _assign_roles([each for each in pieces if isinstance(each, Variable)], name)
+    form = _assign_roles([each for each in pieces if isinstance(each, LineField)], name)
     plain, usual, loose = (_translate(pieces, syntax, level) for level in (_PLAIN, _USUAL, _ANY))
-    labels = (each.name if isinstance(each, Variable) else repr(each) for each in pieces)
+    labels = (each.name if isinstance(each, LineField) else repr(each) for each in pieces)
     steps = tuple(zip(labels, usual, strict=True))
     form = form._replace(steps=steps, height=text.count("\n") + 1, others=syntax.others)
     if syntax is PATTERN:
@@ -134,7 +134,7 @@ def compile_keys(texts: Mapping[str, str], syntax: Syntax, name: str) -> LineFor
     patterns, variables = [], []
     for key, text in texts.items():
         pieces = _name_once(['"', *syntax.split(text), '"'], seen)
-        variables += [each for each in pieces if isinstance(each, Variable)]
+        variables += [each for each in pieces if isinstance(each, LineField)]
         value = "".join(_translate(pieces, syntax, _USUAL))[1:-1]
         patterns.append(rf'"{_escape(key)}"\s*:\s*"?{value}"?\s*[,}}]')  # numbers have no quotes
     form = _assign_roles(variables, name)
@@ -164,7 +164,7 @@ def _name_once(pieces: Iterable[Piece], seen: set[str] | None = None) -> list[Pi
         if is_text:
             result.append("".join(map(str, run)))
             continue
-        for variable in (each for each in run if isinstance(each, Variable)):
+        for variable in (each for each in run if isinstance(each, LineField)):
             name = re.sub("^(?=[0-9])", "_", variable.name)  # nginx's captures, such as $1
             is_repeated = name in seen
             seen.add(name)
@@ -203,7 +203,7 @@ def _translate_text(text: str, syntax: Syntax, level: int) -> str:
 
 
 def _translate_value(
-    variable: Variable, following: Piece | None, syntax: Syntax, level: int, *, is_quoted: bool
+    variable: LineField, following: Piece | None, syntax: Syntax, level: int, *, is_quoted: bool
 ) -> str:
     kind, border = variable.pattern, _first_character(following)
     is_last_of_pattern = following is None and syntax is PATTERN  # nothing marks its end
@@ -258,12 +258,12 @@ def _escape(text: str) -> str:
 # -- Roles -----------------------------------------------------------------------------------------
 
 
-def _assign_roles(variables: list[Variable], name: str) -> LineFormat:
+def _assign_roles(variables: list[LineField], name: str) -> LineFormat:
     """Return a format without patterns, in which the best variable of each role has that role."""
     variables, computed, inputs = without_idle_time(variables)
     named = sorted((each for each in variables if each.name), key=lambda each: each.rank)
     parts = [each for each in named if each.role in {"start", "time"} and each.unit]
-    best: dict[str, Variable] = {}
+    best: dict[str, LineField] = {}
     for variable in named:
         if variable.role and variable not in parts:
             best.setdefault(variable.role, variable)
@@ -274,7 +274,7 @@ def _assign_roles(variables: list[Variable], name: str) -> LineFormat:
             derived[role] = joined
             inputs += tuple(joined.meta.root_names())
             remark = next(each.remark for each in parts if each.role == role)
-            best[role] = Variable(
+            best[role] = LineField(
                 role, role=role, rank=0 if "fraction" in own else 1, remark=remark
             )
     if best.keys() >= {"start", "time", "duration"}:  # two of them are enough
@@ -309,7 +309,7 @@ def _assign_roles(variables: list[Variable], name: str) -> LineFormat:
     )
 
 
-def _join_time(parts: Mapping[str, pl.Expr], whole: Variable | None) -> pl.Expr | None:
+def _join_time(parts: Mapping[str, pl.Expr], whole: LineField | None) -> pl.Expr | None:
     """Return a time from its parts; ``None`` if a variable with the whole time is as exact."""
     fraction = [pl.lit("."), parts["fraction"]] if "fraction" in parts else []
     if whole is not None:
@@ -335,7 +335,7 @@ def _join_time(parts: Mapping[str, pl.Expr], whole: Variable | None) -> pl.Expr 
 def _derive_columns(
     columns: Mapping[str, pl.Expr],
     parts: tuple[str, ...],
-    lists: tuple[Variable, ...],
+    lists: tuple[LineField, ...],
     rows: pl.DataFrame,
 ) -> pl.DataFrame:
     rows = rows.with_columns(**columns).drop(parts)

@@ -19,7 +19,7 @@ from typing import Final, NamedTuple
 
 import polars as pl
 
-from foundation_lab.formats.logs.layouts.variables import Variable
+from foundation_lab.formats.logs.layouts.variables import LineField
 
 IDLE: Final = "idle_before_request"
 """The heading of the milliseconds from ``t`` to ``tr``."""
@@ -37,7 +37,7 @@ _IDLE_TIMES: Final = (
 _OF_HTTP: Final = frozenset({"Ta", "Ti", "Tq", "TR", "Tr"})
 """Timers that a log of TCP lacks. There, a call is a whole connection."""
 
-_ACTIVE: Final = Variable("active_time", role="duration", unit="ms", rank=1)
+_ACTIVE: Final = LineField("active_time", role="duration", unit="ms", rank=1)
 _INCLUDES_IDLE: Final = (
     "the duration is %Tt, which includes the idle time of a kept-alive connection before the "
     "request; log %Ta"
@@ -57,12 +57,12 @@ class Correction(NamedTuple):
         inputs: The fields from which they are computed.
     """
 
-    variables: list[Variable]
+    variables: list[LineField]
     columns: dict[str, pl.Expr]
     inputs: tuple[str, ...] = ()
 
 
-def without_idle_time(variables: list[Variable]) -> Correction:
+def without_idle_time(variables: list[LineField]) -> Correction:
     """Return the correction for a format. Formats of other servers need none."""
     timers = {each.timer: each for each in variables if each.timer and each.name}
     terms = next((each for each in _IDLE_TIMES if each.keys() <= timers.keys()), {})
@@ -99,7 +99,7 @@ def without_idle_time(variables: list[Variable]) -> Correction:
     return Correction(variables, columns, tuple(timers[each].name for each in sorted(inputs)))
 
 
-def _milliseconds(timer: Variable) -> pl.Expr:
+def _milliseconds(timer: LineField) -> pl.Expr:
     """Return the values of a timer; null for a phase that was not reached."""
     value = pl.col(timer.name).cast(pl.Int64, strict=False)
     return pl.when(value >= 0).then(value)

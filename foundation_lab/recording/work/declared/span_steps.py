@@ -8,15 +8,15 @@ from typing import TYPE_CHECKING
 import numpy as np
 import polars as pl
 
-from foundation_lab.recording.entities.arrays import Array, Timeline, keys
-from foundation_lab.recording.entities.steps import Hold, Paths, as_frame
+from foundation_lab.recording.entities.arrays import Array, OwnerIndex, keys
+from foundation_lab.recording.entities.steps import Holding, Paths, as_frame
 from foundation_lab.recording.entities.tables import SLOT
 from foundation_lab.recording.work.declared.entities import spans_of
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from foundation_lab.recording.entities.steps import Step
+    from foundation_lab.recording.entities.steps import PathStep
     from foundation_lab.recording.events import Events
 
 
@@ -43,8 +43,8 @@ class _SpanPaths(Paths):
     def __init__(self, recording: Events) -> None:
         super().__init__(recording)
         self._spans = spans = spans_of(recording)
-        self._by_process = Timeline(spans["process"].to_numpy(), spans["start"].to_numpy())
-        self._outer = Hold(0, 0, 0, "")
+        self._by_process = OwnerIndex(spans["process"].to_numpy(), spans["start"].to_numpy())
+        self._outer = Holding(0, 0, 0, "")
         self._owner = 0
 
         requests, processes, waits = self._requests, self._processes, self._waits
@@ -56,7 +56,7 @@ class _SpanPaths(Paths):
             np.append(np.where(is_held, requests.released, waits.end), waits.joined_until[awaited]),
         )
 
-    def of_span(self, row: int) -> Iterator[Step]:
+    def of_span(self, row: int) -> Iterator[PathStep]:
         """Yield the steps of the span in a row of `spans_of`."""
         self._outer = span = self._as_hold(row)
         self._owner = process = self._spans["process"][row]
@@ -64,7 +64,7 @@ class _SpanPaths(Paths):
         since = self._in_progress.since(process, span.start)
         yield from self._of_process(process, span.start, span.end, [], 0, since=since)
 
-    def _holds(self, process: int, since: float, end: float, depth: int) -> list[Hold]:
+    def _holds(self, process: int, since: float, end: float, depth: int) -> list[Holding]:
         outer = self._outer
         spans = map(self._as_hold, self._by_process.between(process, outer.start, end))
         nested = [span for span in spans if span.order > outer.order]
@@ -73,10 +73,10 @@ class _SpanPaths(Paths):
     def _name_of(self, process: int) -> str:
         return self._outer.stage if process == self._owner else super()._name_of(process)
 
-    def _as_hold(self, row: int) -> Hold:
+    def _as_hold(self, row: int) -> Holding:
         span = self._spans.row(row, named=True)
         # Of two spans that start together, the inner one ends first.
-        return Hold(span["start"], -span["sequence"], span["time"], span["name"], is_span=True)
+        return Holding(span["start"], -span["sequence"], span["time"], span["name"], is_span=True)
 
 
 class _InProgress:

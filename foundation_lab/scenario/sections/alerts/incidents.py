@@ -17,7 +17,7 @@ from foundation_lab.tables.numbers import extremes
 from foundation_lab.tables.parse_options import ParseOptions
 from foundation_lab.tables.table import Table, without_remedy
 from foundation_lab.tables.times.number_times import YEAR_1970, YEAR_2100
-from foundation_lab.units.clock import Clock, clock_time
+from foundation_lab.units.clock import WallClock, clock_time
 from foundation_lab.units.instants import reached
 
 if TYPE_CHECKING:
@@ -28,7 +28,7 @@ _TIMESTAMP: Final = 1e9
 """The number from which a time is a Unix timestamp; no recording is 31 years long."""
 
 
-def incidents_in(path: Path, clock: Clock, note: Callable[[str], object]) -> list[Incident]:
+def incidents_in(path: Path, clock: WallClock, note: Callable[[str], object]) -> list[Incident]:
     """Return the incidents in a table with the columns start, end and optionally name.
 
     Times are seconds of the recording, dates, times of day, Unix timestamps, or the day numbers of
@@ -59,7 +59,7 @@ def incidents_in(path: Path, clock: Clock, note: Callable[[str], object]) -> lis
     return found
 
 
-def _as_days(table: Table, clock: Clock) -> tuple[list[float], list[float]] | None:
+def _as_days(table: Table, clock: WallClock) -> tuple[list[float], list[float]] | None:
     """Return the starts and ends in seconds of the recording, if they are days of a spreadsheet.
 
     They are if an incident then begins and ends near the recording. For seconds to do so, both
@@ -88,7 +88,7 @@ def _are_days(lowest: float, highest: float) -> bool:
     return lowest >= YEAR_1970 and highest < YEAR_2100
 
 
-def _seconds(table: Table, name: str, clock: Clock) -> list[float]:
+def _seconds(table: Table, name: str, clock: WallClock) -> list[float]:
     """Return a column of times in seconds of the recording."""
     texts = table.texts(name, name)
     if all(map(clock_time, texts)):
@@ -123,20 +123,20 @@ def _has_date(text: str) -> bool:
     return len("".join(each if each.isalnum() else " " for each in text).split()) >= 3
 
 
-def _on_clock(table: Table, row: int, name: str, text: str, clock: Clock) -> float:
+def _on_clock(table: Table, row: int, name: str, text: str, clock: WallClock) -> float:
     try:
         return clock.seconds(text, name)
     except ValueError as error:
         table.refuse(row, str(error))
 
 
-def _need_date(table: Table, clock: Clock) -> None:
+def _need_date(table: Table, clock: WallClock) -> None:
     if clock.start is None:
         message = "The incidents have dates, but the recording does not. Set its date with --start"
         table.refuse(0, f"{message}, or specify the incident times in seconds.")
 
 
-def _zone(clock: Clock) -> str | None:
+def _zone(clock: WallClock) -> str | None:
     """Return a time zone with the clock's offset; ``None`` for UTC, or if there is none."""
     offset = None if clock.start is None else clock.start.utcoffset()
     if not offset:

@@ -32,7 +32,7 @@ FEWEST_SPREAD = 30
 """A table with fewer arrivals may be written by hand, and its equal times may be meant as equal."""
 
 
-class Counts(NamedTuple):
+class IntervalCounts(NamedTuple):
     """The number of requests in each interval; the first interval begins at 0.
 
     Attributes:
@@ -56,7 +56,7 @@ def read_counts(
     time_scale: float,
     parse_options: ParseOptions | None = None,
     note: Note | None = None,
-) -> Counts:
+) -> IntervalCounts:
     """Return the counts in a table, sorted by time.
 
     Intervals without a row have no requests.
@@ -96,7 +96,7 @@ def read_counts(
         end = starts[-1] + length
     if note is not None:
         note(_content(table, times, float(counts.sum()), end))
-    return Counts(counts.gather(order).to_list(), length, starts)
+    return IntervalCounts(counts.gather(order).to_list(), length, starts)
 
 
 def read_numbers(

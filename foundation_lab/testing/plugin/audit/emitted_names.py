@@ -15,7 +15,7 @@ from foundation_lab.telemetry.pattern import OwnName, name_matcher
 if TYPE_CHECKING:
     from collections.abc import Collection, Mapping
 
-    from foundation_lab.recording.storage.tables import Table
+    from foundation_lab.recording.storage.tables import EventColumns
 
 
 class EmittedNames:
@@ -28,7 +28,7 @@ class EmittedNames:
     def __init__(self) -> None:
         self.fields: dict[str, set[str]] = defaultdict(set)
 
-    def add_tables(self, tables: Mapping[str, Table]) -> None:
+    def add_tables(self, tables: Mapping[str, EventColumns]) -> None:
         """Add the events of a recorder."""
         for name, table in list(tables.items()):
             if table.has_occurred:

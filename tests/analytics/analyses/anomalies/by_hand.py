@@ -6,7 +6,7 @@ from foundation_lab.analytics.analyses.anomalies.findings import (
     RISE,
     Anomaly,
     Findings,
-    Timeline,
+    PlotWindows,
 )
 from foundation_lab.analytics.analyses.anomalies.profiles import Profile
 from foundation_lab.measures.items import Items
@@ -28,7 +28,7 @@ def findings(*anomalies, latency=1.0, failed=False, drift=0.0):
     """Return the findings of a run with one request per second."""
     work = Items.finished(TIMES, np.full(600, latency), np.full(600, failed))
     signals = {"error_rate": 1.0 * work.is_failed, "p50": np.log(np.abs(work.elapsed))}
-    timeline = Timeline.of(Replicate({"": work}, RUN), [], 2)
+    timeline = PlotWindows.of(Replicate({"": work}, RUN), [], 2)
     profile, usual = Profile.of(work, RUN, TIMES, signals), Metrics(USUAL, {})
     return Findings(
         anomalies, usual, is_testable=True, drift=drift, timeline=timeline, profile=profile

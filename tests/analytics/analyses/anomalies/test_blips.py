@@ -4,7 +4,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from foundation_lab.analytics.analyses.anomalies.analysis import Entry, _is_blip
+from foundation_lab.analytics.analyses.anomalies.analysis import SubjectAnomaly, _is_blip
 from foundation_lab.analytics.analyses.anomalies.findings import ERROR_RATE, RISE, Anomaly
 from tests.analytics.analyses.anomalies.by_hand import findings
 
@@ -16,4 +16,4 @@ from tests.analytics.analyses.anomalies.by_hand import findings
 def test_errors_during_an_overload_are_not_demoted(kind, start, is_demoted):
     brief, overload = Anomaly(kind, start, start + 2, [], []), Anomaly(RISE, 100, 200, [], [])
     subject = SimpleNamespace(seeds=[findings()])
-    assert _is_blip(Entry(subject, brief), beside=overload) == is_demoted
+    assert _is_blip(SubjectAnomaly(subject, brief), beside=overload) == is_demoted

@@ -9,7 +9,7 @@ from scipy import stats
 from foundation_lab.analytics.analyses.anomalies import analysis as anomalies
 from foundation_lab.analytics.analyses.anomalies.findings import (
     ERROR_RATE,
-    Timeline,
+    PlotWindows,
     measure_outside,
 )
 from foundation_lab.analytics.toolkit.subjects import Label
@@ -43,7 +43,7 @@ def test_the_baseline_excludes_overlapping_intervals_once():
 
 
 def test_the_edges_of_an_anomaly_replace_the_nearest_regular_ones():
-    edges = Timeline.of(Replicate({"": WORK}, RUN), [anomaly(140, 360)], 6).edges
+    edges = PlotWindows.of(Replicate({"": WORK}, RUN), [anomaly(140, 360)], 6).edges
     assert edges.tolist() == [0, 140, 200, 300, 360, 500, 600]
 
 

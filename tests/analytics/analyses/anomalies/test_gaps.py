@@ -5,7 +5,7 @@ import polars as pl
 import pytest
 
 from foundation_lab.analytics.analyses.anomalies.gaps import (
-    Gap,
+    ArrivalGap,
     burst_after,
     find_gaps,
     waits_through,
@@ -23,7 +23,7 @@ def calm(seconds):
 
 
 def test_gap_lacks_the_arrivals_of_the_rate_before_it():
-    assert gaps(*calm(20), 40, *calm(20)) == [Gap(20, 60, missing=42, factor=40)]
+    assert gaps(*calm(20), 40, *calm(20)) == [ArrivalGap(20, 60, missing=42, factor=40)]
 
 
 @pytest.mark.parametrize(("length", "found"), [(23.9, 0), (24, 1)])
@@ -104,7 +104,7 @@ def test_a_burst_soon_brings_half_of_the_missing_arrivals_and_is_no_chance(
     def count_between(start, end):
         return missing * (end - start) / 10 + extra * (start <= 10 + within <= end)
 
-    assert (burst_after(Gap(0, 10, missing, 5), count_between) is not None) == is_burst
+    assert (burst_after(ArrivalGap(0, 10, missing, 5), count_between) is not None) == is_burst
 
 
 def test_a_pause_behind_the_burst_does_not_hide_the_gap():

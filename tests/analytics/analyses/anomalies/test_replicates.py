@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 
 from foundation_lab.analytics.analyses.anomalies.replicates import across_seeds, decided_by_seeds
-from foundation_lab.analytics.stats.decision import Outcome
+from foundation_lab.analytics.stats.decision import Conclusion
 from tests.analytics.analyses.anomalies.by_hand import TIMES, anomaly, during, findings
 
 
@@ -70,7 +70,7 @@ def test_the_level_is_corrected_for_subjects(subjects, outcomes):
 
 def backlog(start, **metrics):
     found = anomaly(start, start + 20, **{"p50": 3} | metrics)
-    return found._replace(outcome=Outcome.UNDECIDED, may_be_backlog=True)
+    return found._replace(outcome=Conclusion.UNDECIDED, may_be_backlog=True)
 
 
 @pytest.mark.parametrize(("seeds", "outcome"), [(2, "undecided"), (4, "found")])

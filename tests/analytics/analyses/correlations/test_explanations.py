@@ -6,7 +6,7 @@ import numpy as np
 import polars as pl
 import pytest
 
-from foundation_lab.analytics.analyses.correlations.evidence import Evidence, Series
+from foundation_lab.analytics.analyses.correlations.evidence import MetricSeries, RunCorrelations
 from foundation_lab.analytics.analyses.correlations.pairs import PAIRS
 from foundation_lab.analytics.analyses.correlations.ranking import findings_of
 from foundation_lab.analytics.analyses.correlations.stream_pairs import compare_streams, degradation
@@ -18,14 +18,14 @@ RAMP = np.arange(40.0)
 def series(name, values=RAMP):
     subject, metric = name.split()
     role = STREAM if subject == "web" else SERVICE
-    return Series(name, subject, metric, role, "s", values, np.full(len(values), 10))
+    return MetricSeries(name, subject, metric, role, "s", values, np.full(len(values), 10))
 
 
 def explain(correlations, target="web mean", values=RAMP, **evidence):
     every = {name: series(name, values) for name in correlations} | {target: series(target)}
     pairs = pl.DataFrame({"first": list(correlations), "correlation": list(correlations.values())})
     pairs = pairs.with_columns(second=pl.lit(target), lag=0.0, significant=True, is_repeat=False)
-    (finding,) = findings_of([Evidence(every, pairs, {target: 1}, **evidence)], pairs)
+    (finding,) = findings_of([RunCorrelations(every, pairs, {target: 1}, **evidence)], pairs)
     return finding
 
 
@@ -115,5 +115,5 @@ def test_without_streams_the_strongest_significant_pair_is_first():
     pairs = pairs.with_columns(
         second=pl.lit("e"), lag=0.0, significant=first != "c", is_repeat=first == "d"
     )
-    found = findings_of([Evidence(every, pairs)], pairs)
+    found = findings_of([RunCorrelations(every, pairs)], pairs)
     assert [one.links[0].r for one in found] == [-0.8, 0.5, 1, 0.9]

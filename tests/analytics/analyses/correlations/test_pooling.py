@@ -5,14 +5,14 @@ import polars as pl
 import pytest
 from scipy.stats import ttest_1samp
 
-from foundation_lab.analytics.analyses.correlations.evidence import Evidence
+from foundation_lab.analytics.analyses.correlations.evidence import RunCorrelations
 from foundation_lab.analytics.analyses.correlations.pairs import PAIRS
 from foundation_lab.analytics.analyses.correlations.pooling import pooled
 
 
 def run(r, p_value=0.5, lag=0.0, names="ab"):
     row = (*names, lag, r, 50, p_value, 0.0 if lag else r, bool(lag), False)
-    return Evidence({}, pl.DataFrame([row], PAIRS, orient="row"))
+    return RunCorrelations({}, pl.DataFrame([row], PAIRS, orient="row"))
 
 
 def row_of(*runs):

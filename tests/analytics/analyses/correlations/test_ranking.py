@@ -20,7 +20,7 @@ from foundation_lab import (
     poisson,
 )
 from foundation_lab.analytics.analyses.correlations import wording
-from foundation_lab.analytics.analyses.correlations.evidence import Series
+from foundation_lab.analytics.analyses.correlations.evidence import MetricSeries
 from foundation_lab.analytics.analyses.correlations.pooling import pooled
 from foundation_lab.analytics.analyses.correlations.ranking import findings_of
 from foundation_lab.analytics.analyses.correlations.stream_pairs import (
@@ -232,7 +232,7 @@ def test_streams_that_are_not_compared_are_counted(streams):
     ],
 )
 def test_degradation(name, values, size):
-    assert degradation(Series.of(table(**{f"{name}_of_web": values}))) == pytest.approx(size)
+    assert degradation(MetricSeries.of(table(**{f"{name}_of_web": values}))) == pytest.approx(size)
 
 
 @pytest.mark.parametrize(("factor", "order"), [(1.7, ["calm", "web"]), (2.3, ["web", "calm"])])
@@ -272,4 +272,4 @@ def test_errors_that_a_service_passes_on_explain_nothing():
 
 def test_two_failures_in_a_sparse_stream_are_no_degradation():
     rows = table(failures_of_web=[0] * 50 + [1, 1] + [0] * 48).with_columns(count=1)
-    assert degradation(Series.of(rows)) < 0.01
+    assert degradation(MetricSeries.of(rows)) < 0.01

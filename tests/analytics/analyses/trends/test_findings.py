@@ -7,7 +7,12 @@ import pytest
 from scipy import stats
 
 from foundation_lab.analytics.analyses.trends.findings import find_trends
-from foundation_lab.analytics.analyses.trends.history import Subject, Topic, histories_of, pooled
+from foundation_lab.analytics.analyses.trends.history import (
+    Topic,
+    TrendSubject,
+    histories_of,
+    pooled,
+)
 from foundation_lab.analytics.analyses.trends.templates import Shape
 from foundation_lab.units.values import SECONDS
 from tests.analytics.analyses.trends.work import as_work
@@ -18,7 +23,9 @@ TIMES = np.arange(400.0)
 @cache
 def step(level=1.0, *, every=1, is_ok=True):
     work = as_work(TIMES, level * (1 + (TIMES >= 200)), np.full(400, is_ok))
-    return histories_of([Subject(Topic("web", "latency", SECONDS), work[::every])], (0, 400))[0]
+    return histories_of([TrendSubject(Topic("web", "latency", SECONDS), work[::every])], (0, 400))[
+        0
+    ]
 
 
 @pytest.mark.parametrize("streams", [1, 3])

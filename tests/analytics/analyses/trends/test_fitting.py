@@ -3,15 +3,19 @@
 import numpy as np
 import pytest
 
-from foundation_lab.analytics.analyses.trends.change import Windows, change_of
-from foundation_lab.analytics.analyses.trends.fitting import Signal, fit_shape, mean_of_seeds
+from foundation_lab.analytics.analyses.trends.change import WindowMeans, change_of
+from foundation_lab.analytics.analyses.trends.fitting import (
+    WindowedMetric,
+    fit_shape,
+    mean_of_seeds,
+)
 
 MIDDLES = np.arange(40) + 0.5
 
 
 def fit(*seeds):
     values = np.array(seeds, float)
-    return fit_shape(Signal(values, values, np.full(values.shape, 100)))
+    return fit_shape(WindowedMetric(values, values, np.full(values.shape, 100)))
 
 
 def raised(*spans):
@@ -36,7 +40,7 @@ def test_a_window_has_the_mean_of_its_seeds_unless_most_lack_it():
     ],
 )
 def test_an_exact_shape_is_reproduced(values, expected):
-    found, windows = fit(values), Windows(np.arange(41.0), MIDDLES, values)
+    found, windows = fit(values), WindowMeans(np.arange(41.0), MIDDLES, values)
     assert found.levels == pytest.approx(values)
     change = change_of(found, windows, lambda spans: [values[a:b].mean() for a, b in spans])
     assert change[:7] == pytest.approx(expected)

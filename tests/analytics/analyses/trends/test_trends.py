@@ -9,8 +9,8 @@ from foundation_lab import lab
 from foundation_lab.analytics.analyses.trends import wording
 from foundation_lab.analytics.analyses.trends.findings import find_trends
 from foundation_lab.analytics.analyses.trends.history import (
-    Subject,
     Topic,
+    TrendSubject,
     histories_of,
     replicates,
 )
@@ -41,7 +41,9 @@ def requests(durations, failed=STARTS < 0, stream="web"):
 
 def of_seeds(runs, starts=STARTS, is_ok=STARTS >= 0):
     topic = Topic("web", "latency", "s")
-    seeds = histories_of([Subject(topic, as_work(starts, run, is_ok)) for run in runs], (0, 400))
+    seeds = histories_of(
+        [TrendSubject(topic, as_work(starts, run, is_ok)) for run in runs], (0, 400)
+    )
     return find_trends([replicates(seeds, "")])
 
 
@@ -253,7 +255,7 @@ def test_high_last_window_may_be_a_step(last, outcome):
 def test_unfinished_work_matters_if_it_is_unusually_old(usual, outcome):
     is_open = STARTS >= 385
     work = as_work(STARTS, np.where(is_open, 400 - STARTS, usual), STARTS >= 0)
-    subject = Subject(Topic("web", "latency", "s"), work.with_state(is_open, State.IN_FLIGHT))
+    subject = TrendSubject(Topic("web", "latency", "s"), work.with_state(is_open, State.IN_FLIGHT))
     trends = find_trends([histories_of([subject], (0, 400))])
     assert trends.outcome == outcome
     assert ("older than usual" in wording.headline(trends)) == (outcome == "undecided")
@@ -276,7 +278,7 @@ def test_fitted_line_bridges_a_spike():
 def test_change_during_a_fault_needs_less_evidence(end, shape):
     window = T.clip(max=399) // 10
     values = 100 + (-1) ** window + 1.6 * ((window >= 10) & (window < end / 10))
-    given = [Subject(Topic("x", "", ""), as_work(T, values, T >= 0))], (0, 400)
+    given = [TrendSubject(Topic("x", "", ""), as_work(T, values, T >= 0))], (0, 400)
     began, ended = (100.0, "db", "1", "Latency", "", ""), (end, "db", "1")
     faults = Backdrop(
         (0, 400), is_imported=False, injected=(began,), cleared=(ended,), has_time_unit=False
@@ -372,7 +374,7 @@ def test_a_stream_has_the_same_history_alone_and_beside_a_backlog():
     topic = Topic("web", "latency", "s")
     rising = as_work(STARTS, noise() * (1 + STARTS / 200), STARTS >= 0)
     backlog = as_work(STARTS, noise(2), STARTS >= 0).with_state(STARTS >= 350, State.DRAINING)
-    subjects = [Subject(topic, backlog), Subject(topic, rising)]
+    subjects = [TrendSubject(topic, backlog), TrendSubject(topic, rising)]
     for subject, together in zip(subjects, histories_of(subjects, (0, 400)), strict=True):
         (alone,) = histories_of([subject], (0, 400))
         np.testing.assert_equal(together.tally.count, alone.tally.count)

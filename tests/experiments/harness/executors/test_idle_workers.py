@@ -14,7 +14,7 @@ import pytest
 
 from foundation_lab import lab
 from foundation_lab.experiments.harness.executors import idle_workers, pool
-from foundation_lab.experiments.harness.executors.process import Process
+from foundation_lab.experiments.harness.executors.process import Interpreter
 from foundation_lab.testing import virtual_time
 from tests.experiments.harness.models import shop, sweep_here
 from tests.platforms import needs
@@ -40,7 +40,7 @@ def started(monkeypatch):
     processes = []
     idle_workers.close_all()
     monkeypatch.setattr(
-        pool, "Process", lambda seed: processes.append(Process(seed)) or processes[-1]
+        pool, "Interpreter", lambda seed: processes.append(Interpreter(seed)) or processes[-1]
     )
     return processes
 
@@ -160,13 +160,13 @@ def test_workers_have_a_fixed_hash_seed(monkeypatch, given, used):
     monkeypatch.setenv("PYTHONHASHSEED", used)
     expected = int(subprocess.check_output([sys.executable, "-c", "print(hash('shop'))"]))
     monkeypatch.setenv("PYTHONHASHSEED", given) if given else monkeypatch.delenv("PYTHONHASHSEED")
-    process = Process()
+    process = Interpreter()
     assert process.call(hash, "shop") == expected
     process.close()
 
 
 def test_worker_that_has_expired_is_not_reused():
-    process = Process()
+    process = Interpreter()
     idle_workers.keep(process, "expired", seconds=0)
     assert process._child.wait() == 0
     assert idle_workers.take("expired") is None
@@ -174,7 +174,7 @@ def test_worker_that_has_expired_is_not_reused():
 
 def test_oldest_idle_worker_makes_room(monkeypatch):
     monkeypatch.setattr(idle_workers, "MAX_IDLE", 1)
-    old, new = Process(), Process()
+    old, new = Interpreter(), Interpreter()
     idle_workers.keep(old, "old")
     idle_workers.keep(new, "new")
     assert (old._child.returncode, idle_workers.take("old"), idle_workers.take("new")) == (
@@ -188,7 +188,7 @@ def test_oldest_idle_worker_makes_room(monkeypatch):
 @needs("os.fork")
 @pytest.mark.filterwarnings("ignore:.*fork")
 def test_fork_does_not_take_the_workers_of_its_parent():
-    idle_workers.keep(Process(), "parent")
+    idle_workers.keep(Interpreter(), "parent")
     if not (child := os.fork()):
         os._exit(idle_workers.take("parent") is not None)
     assert os.waitpid(child, 0)[1] == 0

@@ -31,7 +31,7 @@ from foundation_lab.experiments.harness.executors import idle_workers, kept_runs
 from foundation_lab.experiments.harness.executors.kept_runs import shelves_of
 from foundation_lab.experiments.harness.failures import WithDefects
 from foundation_lab.experiments.harness.models.scenario import ScenarioModel
-from foundation_lab.experiments.harness.run_cache.inputs import Watch
+from foundation_lab.experiments.harness.run_cache.inputs import InputWatch
 from foundation_lab.experiments.sweep.reruns import repeat
 from foundation_lab.recording.source_model import obstacle_to_other_seeds
 from foundation_lab.telemetry import Event, Measurement
@@ -351,7 +351,7 @@ def test_the_files_go_with_the_results_without_a_collection(swept, temporary):
 
 
 def test_removing_files_during_a_run_is_no_input_of_that_run(swept):
-    earlier, watch = [swept()], Watch()
+    earlier, watch = [swept()], InputWatch()
     with watch.run():
         earlier.clear()
     assert watch.inputs == []

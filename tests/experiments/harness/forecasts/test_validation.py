@@ -8,7 +8,7 @@ import yaml
 
 from foundation_lab import Backend, Simulation, Workload, lab, poisson
 from foundation_lab.errors import InvalidRecording
-from foundation_lab.experiments.harness.forecasts.validation import Checked, Period
+from foundation_lab.experiments.harness.forecasts.validation import Checked, PeriodFigures
 from tests.cli.running import command_line, refused
 from tests.experiments.failing import with_failing_runs
 from tests.scenario.small import small
@@ -100,7 +100,7 @@ def test_the_change_is_judged_and_not_the_value(tmp_path, unchanged, truth, verd
         "workloads: {web: {call: [api], arrivals: {kind: constant, rate: 5}}}}"
     )
     before, after = (
-        {"web": Period(5, 500, {"p50": each, "p95": each, "success": 1})}
+        {"web": PeriodFigures(5, 500, {"p50": each, "p95": each, "success": 1})}
         for each in (unchanged, truth)
     )
     checked = Checked(lab.sweep(path, seeds=1, workers=0), before, after, {})
@@ -110,7 +110,7 @@ def test_the_change_is_judged_and_not_the_value(tmp_path, unchanged, truth, verd
 @with_failing_runs
 def test_runs_that_fail_give_no_verdict():
     results = lab.sweep(lambda seed: 1 / 0, seeds=1, workers=0)
-    period = {"web": Period(5, 500, {"p50": 1, "p95": 1, "success": 1})}
+    period = {"web": PeriodFigures(5, 500, {"p50": 1, "p95": 1, "success": 1})}
     checked = Checked(results, period, period, {})
     assert not checked
     assert "There is no verdict" in checked.headline
@@ -161,7 +161,10 @@ def test_the_command_prints_the_table_and_fails_for_a_wrong_forecast(model, tmp_
 @pytest.mark.parametrize(("lacking", "share"), [(250, ["33 %"]), (5, [])])
 def test_share_of_the_requests_that_were_not_simulated_is_rounded(lacking, share):
     figures = {"p50": 0.02, "p95": 0.02, "success": 1}
-    period, unknown = {"web": Period(5, 500, figures)}, {"admin": Period(1, lacking, figures)}
+    period, unknown = (
+        {"web": PeriodFigures(5, 500, figures)},
+        {"admin": PeriodFigures(1, lacking, figures)},
+    )
     results = lab.sweep(small("learned={format: 1}"), until=0.1, seeds=1, workers=0)
     cautions = Checked(results, period, period, unknown, users=3).cautions
     assert [each.partition(" of the")[0] for each in cautions] == list(share)

@@ -10,7 +10,7 @@ import pytest
 from foundation_lab._user_code.own_code import is_own_module
 from foundation_lab.experiments.harness.run_cache import installation
 from foundation_lab.experiments.harness.run_cache.fingerprint import (
-    Variable,
+    VariablePath,
     fingerprint,
     package_of,
 )
@@ -148,7 +148,7 @@ def test_modules_of_the_user_count_wherever_they_are_imported(module, body):
     before = fingerprint(model)
     prices.RATE = 2
     assert fingerprint(model).digest != before.digest
-    assert Variable("prices", "RATE") in before.variables
+    assert VariablePath("prices", "RATE") in before.variables
     assert before.imports == ({"prices"} if "import" in body else set())
 
 
@@ -156,7 +156,7 @@ def test_relative_import_inside_a_function_is_followed():
     names = {"__name__": "tests.experiments.cell", "__package__": "tests.experiments"}
     exec("def model():\n    from . import models", names)
     assert (
-        Variable("tests.experiments.harness.models", "SHOP")
+        VariablePath("tests.experiments.harness.models", "SHOP")
         in fingerprint(names["model"]).variables
     )
 
@@ -232,7 +232,7 @@ def test_installed_package_is_followed_only_if_it_defines_the_model(monkeypatch)
     assert package_of(partial(cloudpickle.dumps)) == "cloudpickle"
     assert package_of(partial(max)) is package_of(fingerprint) is None
     assert not variables(None)
-    assert Variable("cloudpickle.cloudpickle", "dumps") in variables("cloudpickle")
+    assert VariablePath("cloudpickle.cloudpickle", "dumps") in variables("cloudpickle")
 
 
 def test_own_modules_are_recognised_by_their_place(module):

@@ -15,7 +15,7 @@ import numpy as np
 import pytest
 
 from foundation_lab import lab
-from foundation_lab.experiments.harness.run_cache.inputs import Watch
+from foundation_lab.experiments.harness.run_cache.inputs import InputWatch
 from tests.experiments.harness.models import SHOP, sweep_here
 from tests.platforms import needs
 
@@ -141,7 +141,7 @@ def test_module_that_only_the_run_imports_is_an_input_but_what_it_reads_is_not(m
     write("1")
     source = module("import pathlib; pathlib.Path('data/rate.txt').read_text()").__file__
     del sys.modules["shop_model"]
-    watch = Watch()
+    watch = InputWatch()
     with watch.run():
         import shop_model  # noqa: F401
     assert [(each.kind, each.name) for each in watch.inputs] == [("file", source)]
@@ -165,7 +165,7 @@ def test_run_that_reaches_outside_the_process_is_not_reused(model, reason):
 
 def test_watch_sees_nothing_after_its_block_or_of_other_threads():
     write("1")
-    before, watch, may_read = (os.stat, type(os.environ)), Watch(), threading.Event()
+    before, watch, may_read = (os.stat, type(os.environ)), InputWatch(), threading.Event()
     other = threading.Thread(target=lambda: may_read.wait() and Path("data/rate.txt").read_text())
     other.start()
     with watch.run():
@@ -176,7 +176,7 @@ def test_watch_sees_nothing_after_its_block_or_of_other_threads():
 
 
 def inputs_of(action):
-    watch = Watch()
+    watch = InputWatch()
     with watch.run(), suppress(OSError):
         action()
     return {(each.kind, each.name) for each in watch.inputs if each.kind != "path"}
@@ -213,7 +213,7 @@ def test_folder_is_not_an_input_if_the_run_makes_it():
 
 
 def test_file_that_changes_during_an_experiment_counts_in_both_versions():
-    watch = Watch()
+    watch = InputWatch()
     for text in ("1", "22"):
         write(text)
         with watch.run():

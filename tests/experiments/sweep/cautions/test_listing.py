@@ -2,7 +2,7 @@
 
 import pytest
 
-from foundation_lab.analytics.run_metrics.load import Load
+from foundation_lab.analytics.run_metrics.load import MeanLoad
 from foundation_lab.analytics.run_metrics.outcome import Outcome
 from foundation_lab.experiments.sweep.cautions import run_length
 from foundation_lab.experiments.sweep.cautions.listing import in_runs, work_in
@@ -33,7 +33,7 @@ def test_a_caution_names_at_most_five_settings(count, ending):
 def test_a_backlog_is_named_if_it_is_large_and_no_work_hangs():
     def runs(waiting, **work):
         usage = {"db.still_waiting": waiting, "db.requests": 1000}
-        return [Outcome(load=Load({}, {}), usage=usage, clients=(client(**work),))]
+        return [Outcome(load=MeanLoad({}, {}), usage=usage, clients=(client(**work),))]
 
     settings = {
         "short": runs(49),

@@ -8,7 +8,7 @@ import simpy
 
 import foundation_lab as fl
 from foundation_lab import analytics, lab
-from foundation_lab.analytics.run_metrics.load import Load
+from foundation_lab.analytics.run_metrics.load import MeanLoad
 from foundation_lab.analytics.run_metrics.outcome import Outcome
 from foundation_lab.experiments.gate.api import IncompleteGate
 from foundation_lab.experiments.sweep.cautions import run_length
@@ -159,19 +159,19 @@ def test_open_work_is_a_backlog_only_if_it_is_large_and_old(mean, backlog, usual
 
 def test_work_that_hangs_is_no_backlog():
     works = [client(in_flight=500, mean_age=10, stuck=count) for count in (0, 1)]
-    runs = [Outcome(clients=(work,), load=Load({}, {})) for work in works]
+    runs = [Outcome(clients=(work,), load=MeanLoad({}, {})) for work in works]
     assert [len(list(run_length.cautions({"": [run]}))) for run in runs] == [1, 0]
 
 
 @pytest.mark.parametrize(("second", "count"), [(0.79, 0), (0.81, 1)])
 def test_resource_is_saturated_from_a_mean_utilisation_of_nine_tenths(second, count):
-    runs = [Outcome(load=Load({"web": 0.1, "db": each}, {})) for each in (1, second)]
+    runs = [Outcome(load=MeanLoad({"web": 0.1, "db": each}, {})) for each in (1, second)]
     assert len(list(run_length.cautions({"": runs}))) == count
 
 
 @pytest.mark.parametrize(("seeds", "count"), [(2, 1), (3, 0)])
 def test_short_runs_are_mentioned_if_they_are_half_of_all(seeds, count):
-    runs = [Outcome(load=Load({}, {}), is_too_short=seed == 0) for seed in range(seeds)]
+    runs = [Outcome(load=MeanLoad({}, {}), is_too_short=seed == 0) for seed in range(seeds)]
     assert len(list(run_length.cautions({"": runs}))) == count
 
 

@@ -2,7 +2,7 @@ import numpy as np
 import pytest
 from msgspec.structs import replace
 
-from foundation_lab.analytics.run_metrics.load import Load
+from foundation_lab.analytics.run_metrics.load import MeanLoad
 from foundation_lab.analytics.run_metrics.outcome import Outcome
 from foundation_lab.analytics.verdicts.limits import limits_of
 from foundation_lab.recording.aggregates.sketch import Sample
@@ -34,7 +34,7 @@ def test_tail_from_few_seeds_gets_a_caution(slow, seeds, size, cautions):
 
 @pytest.mark.parametrize(("size", "cautions"), [(200, 0), (1000, 1)])
 def test_unsettled_runs_get_the_caution_unless_chance_explains_the_clusters(size, cautions):
-    own = [replace(run, load=Load({}, {}), is_too_short=True) for run in runs(2, 3, size)]
+    own = [replace(run, load=MeanLoad({}, {}), is_too_short=True) for run in runs(2, 3, size)]
     assert len(results_of(own, chosen=["p99"]).cautions) == 1 + cautions
 
 

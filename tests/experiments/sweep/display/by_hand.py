@@ -6,7 +6,7 @@ from types import SimpleNamespace
 from bs4 import BeautifulSoup
 
 from foundation_lab.analytics.run_metrics.outcome import Outcome
-from foundation_lab.experiments.sweep.results import Results, Runs
+from foundation_lab.experiments.sweep.results import Results, SettingRuns
 from foundation_lab.recording.work.kinds import REQUESTS
 
 
@@ -24,7 +24,9 @@ def served(success=1.0, mean=0.1, p99=0.5, **own):
 def results_of(settings, outcomes):
     """Return results from a list of outcomes for each setting."""
     runs = [
-        Runs(setting, SimpleNamespace(takes_seed=True), list(range(len(own))), dict(enumerate(own)))
+        SettingRuns(
+            setting, SimpleNamespace(takes_seed=True), list(range(len(own))), dict(enumerate(own))
+        )
         for setting, own in zip(settings, outcomes, strict=True)
     ]
     return Results("shop", runs)

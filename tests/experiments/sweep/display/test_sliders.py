@@ -6,10 +6,10 @@ import numpy as np
 import pytest
 from bs4 import BeautifulSoup
 
-from foundation_lab.analytics.run_metrics.outcome import Outcome, Window
+from foundation_lab.analytics.run_metrics.outcome import ClientWindow, Outcome
 from foundation_lab.analytics.streams.account import idle
 from foundation_lab.experiments.sweep.display.grid import grid_of
-from foundation_lab.experiments.sweep.results import Results, Runs
+from foundation_lab.experiments.sweep.results import Results, SettingRuns
 from foundation_lab.recording.aggregates.sketch import Sample
 from tests.cli.running import command_line
 from tests.experiments.failing import with_failing_runs
@@ -36,7 +36,9 @@ def served(slots, rate, seed):
     """Return a run of 120 s whose latency is 1 / slots, and in which `rate` % fail after 60 s."""
     noise = np.random.default_rng([slots, rate, seed]).integers(0, 20, 60).tolist()
     failed = [(rate - noise[n]) * (n >= 30) for n in range(60)]
-    windows = [Window(2 * n, 2 * n + 2, 100, 100 - failed[n], 100, failed[n]) for n in range(60)]
+    windows = [
+        ClientWindow(2 * n, 2 * n + 2, 100, 100 - failed[n], 100, failed[n]) for n in range(60)
+    ]
     latencies = np.linspace(0, 1 / slots, 1001)[1:] * (1 + seed / 1000)
     return Outcome(
         digest="d",
@@ -50,7 +52,9 @@ def served(slots, rate, seed):
 
 def requests(slots=(1, 2), rates=(30, 80)):
     runs = [
-        Runs({"slots": s, "rate": r}, None, [0, 1], {seed: served(s, r, seed) for seed in (0, 1)})
+        SettingRuns(
+            {"slots": s, "rate": r}, None, [0, 1], {seed: served(s, r, seed) for seed in (0, 1)}
+        )
         for s in slots
         for r in rates
     ]

@@ -3,7 +3,7 @@
 import numpy as np
 import pytest
 
-from foundation_lab.analytics.run_metrics.outcome import Outcome, Window
+from foundation_lab.analytics.run_metrics.outcome import ClientWindow, Outcome
 from foundation_lab.analytics.streams.account import idle
 from foundation_lab.experiments.sweep.display.verdicts import (
     TimeSeries,
@@ -57,7 +57,7 @@ def test_marks_are_those_of_the_table_whatever_else_the_page_shows():
                 figures={n: 0.95 + on * shifted(p, seed) * sizes[n] for n, p in p_values.items()}
                 | {"in_flight": 0},
                 clients=(idle("web", 1),),
-                windows={"web": [Window(0, 1, 9, 5, 9, 4)]},
+                windows={"web": [ClientWindow(0, 1, 9, 5, 9, 4)]},
             )
             for seed in range(4)
         ]

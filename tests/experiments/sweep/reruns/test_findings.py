@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 
 from foundation_lab import lab
-from foundation_lab.analytics.analyses.anomalies.coincidences import Span, coinciding
+from foundation_lab.analytics.analyses.anomalies.coincidences import FindingSpan, coinciding
 from tests.experiments.harness.models import sweep_here
 from tests.experiments.sweep.reruns.models import analysed, listed, shop
 
@@ -43,7 +43,11 @@ def test_steady_rise_is_no_period_but_is_stated():
 
 def test_findings_that_fill_the_runs_do_not_coincide():
     starts = np.random.default_rng(0).uniform(0, 100, (10, 15))
-    spans = [Span(seed, start, start + 2.5, {}) for seed, own in enumerate(starts) for start in own]
+    spans = [
+        FindingSpan(seed, start, start + 2.5, {})
+        for seed, own in enumerate(starts)
+        for start in own
+    ]
     assert coinciding(spans, 10, 100)[0] == []
 
 

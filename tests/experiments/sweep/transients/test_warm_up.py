@@ -17,7 +17,7 @@ from foundation_lab import (
     poisson,
     uniform,
 )
-from foundation_lab.experiments.sweep.transients.curves import Course, Fault
+from foundation_lab.experiments.sweep.transients.curves import Course, InjectedFault
 from foundation_lab.experiments.sweep.transients.rule import cut_off, transient_in
 
 TIME = np.arange(100.0)
@@ -35,7 +35,7 @@ def test_cut_off_is_the_end_of_the_transient(noise):
 
 
 def test_work_in_flight_at_the_start_of_a_fault_is_no_warm_up():
-    freeze = Fault(30, 35, "pause", "db")
+    freeze = InjectedFault(30, 35, "pause", "db")
     found = transient_in(curves(np.where((TIME >= 29) & (TIME < 35), 500, 10), noise=0), [freeze])
     assert (found.verdict, found.end, found.mistaken) == ("settled", 0, [freeze])
 

@@ -6,13 +6,13 @@ import pytest
 
 from foundation_lab.errors import InvalidFile
 from foundation_lab.scenario.sections.alerts.incidents import incidents_in
-from foundation_lab.units.clock import Clock
+from foundation_lab.units.clock import WallClock
 
 
 def periods(folder: Path, offset: str, row: str) -> list[tuple[float, float]]:
     path = folder / "incidents.csv"
     path.write_text(f"start,end\n{row}\n", encoding="utf-8")
-    clock = Clock.of(f"2026-03-02T08:00:00{offset}", 86_400)
+    clock = WallClock.of(f"2026-03-02T08:00:00{offset}", 86_400)
     return [(each.start, each.end) for each in incidents_in(path, clock, print)]
 
 
