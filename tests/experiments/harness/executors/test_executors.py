@@ -304,7 +304,7 @@ def test_ctrl_c_ends_unfinished_runs_and_only_local_workers(monkeypatch, is_loca
     def interrupt(*_):
         raise KeyboardInterrupt
 
-    monkeypatch.setattr(pool, "Process", lambda _hash_seed: Hanging())
+    monkeypatch.setattr(pool, "Interpreter", lambda _hash_seed: Hanging())
     monkeypatch.setattr(idle_workers, "key_for", lambda _: None)
     executor = None if is_local else Hanging()
     results = lab.sweep(abs, seeds=2, workers=2, executor=executor, progress=interrupt)
@@ -330,7 +330,7 @@ def test_run_whose_process_dies_three_times_is_a_stored_failure(
             pass
 
     dying = Dying()
-    monkeypatch.setattr(pool, "Process", lambda _hash_seed: dying)
+    monkeypatch.setattr(pool, "Interpreter", lambda _hash_seed: dying)
     place = {"workers": 1} if is_local else {"executor": dying}
     results = lab.sweep(abs, seeds=1, out=tmp_path, **place)
     assert (results.frame["error"].to_list(), dying.given) == ([DIED], 3)

@@ -144,7 +144,7 @@ def test_edited_file_is_not_run_in_place_of_the_imported_one(module, before, aft
 def test_value_that_cannot_be_sent_moves_the_runs_to_this_process(module, monkeypatch):
     shop = module(SHOP)
     shop.LOCK = threading.RLock()
-    monkeypatch.setattr(pool, "Process", lambda _hash_seed: OtherProcess())
+    monkeypatch.setattr(pool, "Interpreter", lambda _hash_seed: OtherProcess())
     monkeypatch.setattr(idle_workers, "key_for", lambda _: None)
     with pytest.warns(RuntimeWarning, match="shop_model.LOCK, so .* this process") as warned:
         results = lab.sweep(shop.model, seeds=3, workers=2, progress=False)
@@ -248,7 +248,7 @@ def test_cached_function_runs_in_workers_unless_its_result_was_edited(
     names = vars(module(code))
     if is_in_a_cell:
         exec(code, names := {"__name__": "__main__"})
-    monkeypatch.setattr(pool, "Process", lambda _hash_seed: OtherProcess())
+    monkeypatch.setattr(pool, "Interpreter", lambda _hash_seed: OtherProcess())
     monkeypatch.setattr(idle_workers, "key_for", lambda _: None)
 
     def rates():
