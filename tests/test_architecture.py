@@ -3,6 +3,7 @@ import re
 import subprocess
 import sys
 import tomllib
+from importlib import import_module
 from pathlib import Path
 
 import grimp
@@ -155,6 +156,22 @@ def test_request_passes_every_file_that_the_architecture_names_for_it(tmp_path: 
     called = {Path(file).as_posix().rpartition(PACKAGE)[2] for file in run.stdout.splitlines()}
     assert named
     assert {f"/{path.relative_to(ROOT / PACKAGE).as_posix()}" for path in named} - called == set()
+
+
+def test_constants_name_existing_modules() -> None:
+    """Many rules list our modules by name or prefix, and would silently miss one that has moved."""
+    modules = grimp.build_graph(PACKAGE, cache_dir=None).modules
+    named = set()
+    for path in (ROOT / PACKAGE).rglob("*.py"):
+        if re.search(rf'{{PRODUCT}}\.|"{PACKAGE}\.', path.read_text(encoding="utf-8")):
+            module = import_module(".".join(path.relative_to(ROOT).with_suffix("").parts))
+            for name, value in vars(module).items():
+                values = value if isinstance(value, tuple | set | frozenset | dict) else [value]
+                named |= {each for each in values if name.isupper() and isinstance(each, str)}
+    ours = {name for name in named if re.fullmatch(rf"{PACKAGE}\.[\w.]+", name)}
+    ours -= {f"{PACKAGE}.origin", f"{PACKAGE}.start"}  # attributes of exported spans
+    assert len(ours) > 50
+    assert {name for name in ours if not any(f"{m}.".startswith(name) for m in modules)} == set()
 
 
 def test_only_the_command_line_imports_the_top_level_package() -> None:

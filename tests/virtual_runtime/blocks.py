@@ -6,8 +6,8 @@ import time
 import pytest
 
 from foundation_lab import Simulation
+from foundation_lab.telemetry import real_threads
 from foundation_lab.testing import virtual_time
-from foundation_lab.virtual_runtime.patching import originals
 from foundation_lab.virtual_runtime.real_io.poller import poller_of
 
 
@@ -49,9 +49,9 @@ def in_a_real_thread(function, *arguments):
         ended.release()
 
     def run(work):
-        with (ended := originals.new_lock()):
-            originals.start_thread(body, (work, ended))
-            originals.acquire_really(ended)
+        with (ended := real_threads.new_lock()):
+            real_threads.start_thread(body, (work, ended))
+            real_threads.acquire_really(ended)
 
     return _outcome(run, function, arguments)
 

@@ -68,7 +68,7 @@ _BY_CALLER: Final = {
         "An agent's behaviour must accept (agent, message). Its on_start, main and probe functions "
         "must accept (agent)."
     ),
-    f"{PRODUCT}.simulation.invocation": (
+    f"{PRODUCT}.simulation.calls.invocation": (
         "Workloads and policies call their function without "
         "arguments, so supply any in a lambda, as in 'lambda: checkout(db)'."
     ),

@@ -40,7 +40,7 @@ _MODULES_WITH_CALLS: Final = tuple(
     f"{PRODUCT}.{name}"
     for name in (
         "agents", "faults", "services", "simulation.engine", "simulation.environment",
-        "simulation.invocation", "simulation.queues",
+        "simulation.calls.invocation", "simulation.resources",
     )
 )  # fmt: skip
 

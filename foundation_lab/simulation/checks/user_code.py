@@ -21,7 +21,10 @@ _SEQUENCES: Final = (list, tuple, deque)
 
 _PARTS_OF_A_MODEL: Final = tuple(
     f"{PRODUCT}.{part}"
-    for part in ("agents", "faults", "services", "simulation", "testing.exploring", "workloads")
+    for part in (
+        *("agents", "faults", "services", "simulation", "testing.trials", "workloads"),
+        *("virtual_runtime.asyncio_loop", "virtual_runtime.network", "virtual_runtime.tasks"),
+    )
 )
 
 _WITH_LAZY_SERVICES: Final = (PRODUCT, f"{PRODUCT}.services")

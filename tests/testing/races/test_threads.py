@@ -189,9 +189,9 @@ def test_a_wait_in_c_code_ends_the_search_without_a_finding(pytester):
 from foundation_lab.virtual_runtime.patching import originals
 
 def test_it():
-    stock, lock = Stock(), originals.new_lock()
+    stock, lock = Stock(), real_threads.new_lock()
     in_threads(stock.sell, stock.sell)
-    in_threads(*[lambda: originals.acquire_really(lock)] * stock.sold)
+    in_threads(*[lambda: real_threads.acquire_really(lock)] * stock.sold)
 """
     result = run(pytester, STOCK, tests, options=["--lab-search", "--lab-wall-limit=1"])
 

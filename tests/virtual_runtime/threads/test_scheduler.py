@@ -17,8 +17,8 @@ import pytest
 
 from foundation_lab import Simulation, virtual_threads
 from foundation_lab.errors import DeadlockError
+from foundation_lab.telemetry import real_threads
 from foundation_lab.testing import virtual_time
-from foundation_lab.virtual_runtime.patching import originals
 from foundation_lab.virtual_runtime.real_io.poller import Hold, Watch, poller_of
 from foundation_lab.virtual_runtime.threads.locks import VirtualLock
 from foundation_lab.virtual_runtime.threads.scheduler import ENDED
@@ -93,7 +93,7 @@ def test_thread_of_trio_is_real(virtual):
         ended.release()
 
     idents, work.__module__ = [], "trio._core._thread_cache"
-    with (ended := originals.new_lock()):
+    with (ended := real_threads.new_lock()):
         thread = started(work)
         assert ended.acquire(timeout=20)
     assert idents != [threading.get_native_id()]

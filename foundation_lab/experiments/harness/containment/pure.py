@@ -29,13 +29,16 @@ _WHOLE_MODULES: Final = """
 _PACKAGES_OF_OURS: Final = """
     _core _interface agents alerting distributions errors faults prose services simulation
     telemetry testing units workloads
-    experiments.containment.copies experiments.explain experiments.fault_sweep
-    recording.metrics recording.objectives recording.schema scenario
+    experiments.explain experiments.fault_sweep experiments.harness.containment.copies
+    recording.manifest.schema recording.metrics recording.objectives scenario
+    virtual_runtime.asyncio_loop virtual_runtime.clocks virtual_runtime.network
+    virtual_runtime.patching virtual_runtime.real_io virtual_runtime.real_threads
+    virtual_runtime.tasks
 """
 
 _EXCEPTIONS_OF_OURS: Final = """
     agents.model_server alerting.backtest alerting.on_servers telemetry.application.forwarding
-    testing.plugin
+    testing.plugin testing.pytest_runs testing.races virtual_runtime.asyncio_loop.loop_factory
 """
 
 _NAMES: Final = {
@@ -93,7 +96,7 @@ _NAMES: Final = {
     "uuid": "NAMESPACE_DNS NAMESPACE_URL SafeUUID UUID uuid3 uuid4 uuid5",
     "warnings": "warn",
     "weakref": "ReferenceType WeakKeyDictionary WeakSet WeakValueDictionary KeyedRef ref",
-    f"{PRODUCT}.experiments.containment.permission": "repeatable",
+    f"{PRODUCT}.experiments.harness.containment.permission": "repeatable",
     f"{PRODUCT}.lab.building": "build",
 }
 
