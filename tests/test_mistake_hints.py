@@ -234,7 +234,7 @@ def test_a_stalled_queue_without_deliveries_asks_for_a_consumer(has_consumer):
         return s.sim
 
     page = lab.run(model, until=20, seed=1)._repr_html_()
-    assert "stalled" in page
+    assert "stopped finishing" in page
     assert ("has a consumer" in page) is not has_consumer
 
 
@@ -264,7 +264,7 @@ def test_a_stall_names_the_custom_service_that_never_finished_a_job(finishes):
         return sim
 
     page = lab.run(model, until=20)._repr_html_()
-    assert "stalled" in page
+    assert "stopped finishing" in page
     assert ("job.finish()" in page) is (finishes == 0)
 
 

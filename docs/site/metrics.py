@@ -23,7 +23,7 @@ MEANINGS = {
         "finished": "Work that ended, whenever it started",
         "in_flight": "Work unfinished at the end; null for a log",
         "failed": "Errors, timeouts, rejections, cancellations and stuck work",
-        "stuck": "Work that will never end",
+        "stuck": "Work that will never end; `overdue` in some frames",
         "error_rate": "`failed` / `count`",
         "success": "Work that did not fail",
         SUCCESS_WITHIN: "Work that succeeded within the time in its name",

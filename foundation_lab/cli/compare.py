@@ -111,7 +111,7 @@ def compare(
     With two recordings, logs or trace files, reports the routes and attributes whose latency,
     errors or traffic changed. In this mode, --set takes the same parsing options as for import.
     Exits with code 1 if an objective or rule is newly broken, or work became slower, fails more
-    often or gets stuck, and 2 if the result is inconclusive.
+    often or gets stuck, and 2 if the result is undecided.
 
     Two model functions, such as old.py:shop new.py:shop, are run once each and compared in the same
     way.

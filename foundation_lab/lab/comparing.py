@@ -60,7 +60,7 @@ def compare(
 
     Returns:
         A `Changes` object. Its `frame` has the displayed values, `findings` the changes,
-        `regressions` those for the worse, and `undecided` the inconclusive ones. To gate a
+        `regressions` those for the worse, and `undecided` the undecided ones. To gate a
         deployment, check the last two, because traffic varies with the time of day.
 
     Raises:

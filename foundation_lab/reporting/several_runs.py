@@ -160,7 +160,7 @@ def _objectives(runs: Mapping[Any, Recording]) -> tuple[Card, bool]:
         prefixed(f"{code(name)}: ", text)
         for name, verdicts in found.items()
         for text in verdicts.card.cautions
-        if not text.startswith("no verdict on")  # the table has its own words for these
+        if not text.startswith("undecided for")  # the table has its own words for these
     ]
     card = objectives_card(ObjectiveTable(settings))
     table = replace(card.table, title="Objectives", has_sheet=False)

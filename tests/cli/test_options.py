@@ -91,7 +91,7 @@ def test_saved_scenario_is_run_with_another_seed(typed):
 def test_aggregates_of_a_standstill_say_so(typed):
     stuck = "--until 100 --set services.db.service_time=1e9"
     words = " ".join(typed(f"run shop.yaml --keep aggregates {stuck}").stdout.split())
-    assert "`web` requests stood still" in words
+    assert "`web` requests stopped finishing" in words
     assert "94 stuck requests" in words
 
 

@@ -1,4 +1,4 @@
-"""A frozen server is one finding, and is told from a database that holds its workers. Seed 1."""
+"""A paused server is one finding, and is told from a database that holds its workers. Seed 1."""
 
 import asyncio
 import heapq
@@ -64,7 +64,7 @@ def test_the_one_that_stood_still_is_named(frozen, workers, opened, more, tmp_pa
     if frozen == "shop":
         assert "The cause is probably shop: it stood still for 8" in str(found)
         assert found.incidents["requests"][0] > 35
-        assert ("frozen server" in str(found)) == ("has_gateway" not in more)
+        assert ("paused server" in str(found)) == ("has_gateway" not in more)
 
 
 @pytest.mark.parametrize("frozen", ["shop", "postgresql"])
@@ -122,7 +122,7 @@ def test_real_server_that_is_stopped_and_continued_is_one_freeze(tmp_path):
         spans.add("shop", "SELECT", "client", (asked, end), request, tags=DATABASE)
     found = lab.investigate(spans.read(tmp_path))
     assert (found.service, found.evidence) == ("shop", "strong")
-    assert "frozen server" in found.sentences[1]
+    assert "paused server" in found.sentences[1]
     assert found.incidents["start"].is_between(found.start, found.end + 2).sum() == 1
     assert found.incidents["requests"][0] == pytest.approx(80, abs=25)
 

@@ -94,7 +94,7 @@ def test_gap_with_a_burst_after_it_is_a_freeze(share, tmp_path):
     assert found.confidence == "high"
     burst = re.search(r"were due; (\d+) more than usual began", found.sentences[0])
     assert int(burst[1]) == pytest.approx(60 * share, abs=15)
-    assert found.sentences[1].startswith("Requests probably waited for a frozen server")
+    assert found.sentences[1].startswith("Requests probably waited for a paused server")
 
 
 @pytest.mark.parametrize("share", [0, 0.3])
@@ -105,7 +105,7 @@ def test_gap_whose_requests_mostly_never_came_is_no_freeze(share):
 
 
 def test_server_with_few_workers_catches_up_slowly():
-    assert "frozen server" in str(lab.investigate(frozen_server(1, catching_up=4.5)))
+    assert "paused server" in str(lab.investigate(frozen_server(1, catching_up=4.5)))
 
 
 def test_slightly_more_traffic_after_a_gap_is_no_burst():

@@ -173,7 +173,7 @@ def test_run_with_overdue_work_says_so_first(until, status):
     Workload(sim, "users", poisson(10), request)
     run = lab.run(sim, until=until)
     found = investigate(run)
-    assert found.sentences[0].startswith("Work is overdue: ")
+    assert found.sentences[0].startswith("Work may be stuck: ")
     assert found.status == status
     assert investigate(run, start=until / 8, end=until / 3).status != "changed"
     assert "did not change" not in str(found)

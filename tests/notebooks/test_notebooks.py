@@ -150,7 +150,7 @@ def check_tests_without_sleep(notebook: nbformat.NotebookNode) -> None:
     failure, race, fixed = [output.text for output in outputs if "text" in output]
     assert "to: expected 'closed', got 'open'" in failure
     assert "expires early just after it was woken" in race
-    assert "0 with a finding" in fixed
+    assert "0 with a failure" in fixed
 
 
 def check_agents_under_failure(notebook: nbformat.NotebookNode) -> None:

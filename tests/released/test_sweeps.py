@@ -41,7 +41,7 @@ def test_throughput_and_its_verdicts_leave_out_the_failures(earlier):
 
 def test_warm_up_by_the_end_is_declared_and_a_window_of_throughput_has_no_verdict(earlier):
     results = lab.load(earlier / "warmed_up")
-    assert results.objective_table()["verdict"].to_list() == ["missed", "no verdict"]
+    assert results.objective_table()["verdict"].to_list() == ["missed", "undecided"]
     assert kinds_of_cautions(results) == {"dated_by_end"}
     assert sum("earlier version" in each for each in results.cautions) == 1
     assert results.over_time()["ok"].sum() > 0
@@ -91,7 +91,7 @@ def test_utilisation_is_unknown_if_a_service_stayed_down(earlier, ending):
     results = lab.load(earlier / "failing")
     stored = before.summary(metric)["estimate"].item()
     assert results.summary(metric)["estimate"].item() == (stored if ending else None)
-    assert results.objective_table()["verdict"][-1] == ("met" if ending else "no verdict")
+    assert results.objective_table()["verdict"][-1] == ("met" if ending else "undecided")
     assert results.frame["p99"].equals(before.frame["p99"])
 
 

@@ -239,6 +239,6 @@ def test_findings_open_with_a_bottleneck_that_the_verdict_leaves_out():
         for _ in range(3):
             env.process(patient(env, nurse))
         env.run(until=120)
-    findings = render(runs[0]).partition(">Findings<")[2]
+    findings = render(runs[0]).partition(">Evidence<")[2]
     assert findings.index("The bottleneck is") < findings.index(">Evidence<")
     assert findings.count("The bottleneck is") == 1

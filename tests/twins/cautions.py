@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-_ON_BACKLOGS = ("still in flight", "cut off by the end", "still wait")
+_ON_BACKLOGS = ("still in flight", "still wait")
 
 
 def doubts_waits(cautions: Iterable[str], stage: str) -> bool:

@@ -368,7 +368,7 @@ def _stage_times(twin: Twin, stream: str, column: str) -> Counter[tuple[str, str
 def _judge_objective(twin: Twin, stream: str, objective, expected, cautions) -> Iterator[Answer]:
     clients, detail = twin.streams[stream], f"{objective.name}: {objective.observations}"
     unfinished = twin.truth.unfinished_share(clients)
-    if objective.verdict == "no verdict":
+    if objective.verdict == "undecided":
         yield RIGHT if unfinished > INCONCLUSIVE else Answer("declined", detail)
     elif objective.verdict != expected:
         yield Answer("wrong", detail)

@@ -30,7 +30,7 @@ def untruths_of_cell(cell: str, scene: Scene) -> list[str]:
     cell = re.sub(rf"<details><summary[^>]*>(?:{'|'.join(NOT_READ)}) ·.*?</details>", "", cell)
     tables, found, page = [], [], BeautifulSoup(cell.replace("&nbsp;", " "), "html.parser")
     text = html.unescape(re.sub("</?(code|span|b)\\b[^>]*>", "", cell)).replace("\xa0", " ")
-    scene.objections = dict(re.findall(r"No verdict on (.*?): (.*?)\.<", text))
+    scene.objections = dict(re.findall(r"Undecided for (.*?): (.*?)\.<", text))
     for table in page.select("table"):
         headings, *rows = (
             [each.text.replace("\xa0", " ") for each in row.select("th, td")]
@@ -52,7 +52,7 @@ def objective_row(scene, row):
         row["objective"],
     )
     least, most = success_for(scene, **objective)
-    if row["verdict"] == "no verdict":
+    if row["verdict"] == "undecided":
         scene.work = Work("requests", objective["client"])
         _check_objection(scene, scene.objections[row["objective"]], objective)
         return
@@ -267,7 +267,7 @@ def _check_metrics(row, stream, start, end, until):
 
 def _check_objection(scene, text, objective):
     """Check why an objective has no verdict."""
-    if "stood still" in text:
+    if "stopped finishing" in text:
         require(
             not (
                 found := untruths(

@@ -11,7 +11,7 @@ from tests.verdicts.changes import check_change_fields
 from tests.verdicts.oracle import CALM
 from tests.verdicts.sentences.reader import NOUNS
 
-DENIES_CHANGE = re.compile(r"(?i)no metric changed|is inconclusive|behaved identically")
+DENIES_CHANGE = re.compile(r"(?i)no metric changed|result is undecided|behaved identically")
 
 NEUTRAL = {"traffic", "rate"}
 """More or less work is neither a harm nor a cure."""

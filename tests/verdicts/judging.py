@@ -13,7 +13,7 @@ from tests.verdicts.defects import DEFECTS
 from tests.verdicts.oracle import ENOUGH, LIMIT, LONG, UNTIL
 from tests.verdicts.sentences.figures import Figure
 
-STANDSTILL = "stalled at"
+STANDSTILL = "stopped finishing at"
 
 
 def check_judgements(case: Case) -> None:

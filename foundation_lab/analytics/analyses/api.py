@@ -267,6 +267,10 @@ def trends(
         A time series is described by its means, or by its medians if spikes hide the change.
         Any significant change is ``found``, however small, at a 5% level that all streams share.
         A sweep gets one shape for all seeds, or the median seed's if their timing differs.
+
+        The start of a run is a warm-up if it fades within the first 15%, and a step if it ends
+        abruptly. Growth can hide a peak, which `lab.anomalies` still finds. With a very heavy
+        tail, one seed can make a sweep's trend ``temporary``.
     """
     query = Query(as_names(stream), as_names(by), start, end, column, time, series=as_names(series))
     query = replace(query, kind=kind, failed=failed)
@@ -295,7 +299,7 @@ def correlations(
     Where the data allows, failures are traced to the service in which they originated. Otherwise,
     the stream's error rate and its p50, mean and p99 latency are correlated with each service's
     own latency, queue length, errors and load. The most degraded stream comes first. A correlation
-    alone does not establish a cause.
+    alone does not establish a cause. Tracing needs a known origin for most of the failures.
 
     Args:
         data: A recording, a dict of recordings, the results of `lab.sweep`, the path of a saved run

@@ -95,7 +95,7 @@ def _is_stated_by_verdict(result: Changes) -> bool:
         return bool(move.is_harm)  # good news is followed by the harm
     target = flip.after.target
     is_same = target.metric == f"{move.row.name}.{move.metric}" and not target.scope
-    return is_same and move.row.period is None and flip.after.verdict != "no verdict"
+    return is_same and move.row.period is None and flip.after.verdict != "undecided"
 
 
 def _on_metrics(result: Changes) -> str:

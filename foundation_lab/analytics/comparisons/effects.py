@@ -63,7 +63,7 @@ class TestedChange(NamedTuple):
     Attributes:
         stream, metric: What was tested.
         before, after: The values over all work, as near to each other as their bounds allow.
-        outcome: Whether the change is significant, or at least large enough to be inconclusive.
+        outcome: Whether the change is significant, or at least large enough to be undecided.
         level: The confidence level of the test, corrected for multiple comparisons.
         is_survivor_bias: Whether latency differs, but perhaps mostly because slow work failed.
     """

@@ -103,7 +103,7 @@ def of_verdicts(rules: Sequence[ChangedRule], flips: Sequence[Flip]) -> list[Key
         figures.append(KeyFigure("rules now violated", f"{len(violated):,}", "held before", "bad"))
     for step, before, after in flips[:_MOST_FLIPS]:
         if after.worst is not None:
-            tone, mark = _OF_VERDICTS.get(after.verdict, (None, "no verdict,"))
+            tone, mark = _OF_VERDICTS.get(after.verdict, (None, "undecided,"))
             label = _with_setting(after.target.subject + after.target.scope, step.setting)
             reference = "none before" if before.worst is None else f"was {before.figure}"
             label += ", worst run" * (after.runs > 1)

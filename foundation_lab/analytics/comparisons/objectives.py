@@ -35,7 +35,7 @@ if TYPE_CHECKING:
 SIDE: Final = "run"
 """The column that says ``before`` or ``after``, or that names one of more than two runs."""
 
-_VERDICTS: Final = ("missed", "no verdict", "met")
+_VERDICTS: Final = ("missed", "undecided", "met")
 """The new verdicts in the order in which a headline reports them."""
 
 _MOST_NAMED: Final = 2
@@ -186,8 +186,8 @@ def _has_flipped(before: ObjectiveCell, after: ObjectiveCell) -> bool:
 def _on_flip(flip: Flip) -> str:
     before, after, target = flip.before, flip.after, flip.after.target
     subject = target.subject + target.scope
-    if after.verdict == "no verdict":
-        return f"the objective on {subject} was {before.verdict}, and now has no verdict"
+    if after.verdict == "undecided":
+        return f"the objective on {subject} was {before.verdict}, and is now undecided"
     limits = " to ".join(map(target.limit_text, target.limits))
     verdict = f"now {'meets' if after.verdict == 'met' else 'misses'} its objective of {limits}"
     if after.runs > 1:
@@ -213,6 +213,7 @@ def _on_others(flips: Sequence[Flip]) -> Iterator[str]:
         names = (target.subject + target.scope for target in missed)
         yield f"also newly missed: {first_few(names, _MOST_NAMED)}"
     if unknown:
-        yield f"there is now no verdict on {count_text(len(unknown), 'other objective')}"
+        verb = "are" if unknown[1:] else "is"
+        yield f"{count_text(len(unknown), 'other objective')} {verb} now undecided"
     if met:
         yield f"{count_text(len(met), 'other objective')} {'are' if met[1:] else 'is'} now met"

@@ -48,7 +48,7 @@ def _errors(tally: Tally) -> Numbers:
 
 
 _OF_LEFTOVERS: Final = (
-    Metric("unfinished", SHARE, "overdue fraction", lambda t: t.stuck / _started(t)),
+    Metric("unfinished", SHARE, "stuck fraction", lambda t: t.stuck / _started(t)),
     Metric("wait", SECONDS, "mean time in system", lambda t: (t.latencies + t.cut_off).mean),
 )
 """These describe how far the work has got, so they have no bounds. Work that looks stuck counts

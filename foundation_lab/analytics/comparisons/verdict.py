@@ -62,7 +62,7 @@ def _clauses(result: Changes, write: Formatter) -> Iterator[str]:
     slight = [change for change in result._unstated if change._is_clear]
     for change in slight:
         least = 1 + least_change(change.measure, result._thresholds)
-        reason = f"a finding needs a factor of {least:g} within the same routes"
+        reason = f"a change counts only from a factor of {least:g} within the same routes"
         yield f"{clause(change)}, which is significant, but {reason}"
     has_news = result.findings or result.undecided or slight
     if has_news or any(change._is_gross for change in result._doubtful):

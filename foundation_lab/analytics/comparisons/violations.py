@@ -75,7 +75,9 @@ def _changes(step: ComparisonStep) -> Iterator[ChangedRule]:
     before, after = _violations(step.before.defects), _violations(step.after.defects)
     count = len(step.after.defects)
     if (with_bugs := _runs_with_bugs(step.after)) and not _runs_with_bugs(step.before):
-        text = with_variant(step.phrase, "the model now has a bug, so its figures are unreliable")
+        text = with_variant(
+            step.phrase, "the model now has a defect, so its figures are unreliable"
+        )
         share = with_bugs / count
         yield ChangedRule(text, is_new=True, rule="no defects", setting=step.setting, share=share)
     for key in before | after:

@@ -61,7 +61,7 @@ def headline(found: ChangeTable, *, is_identical: bool) -> str:
             text += " (not significant)" * (move in found.doubts)
     elif found.is_inconclusive:
         named = [found.doubts[0]]
-        text = f"the result is inconclusive: {_doubt(named[0], found.write)}"
+        text = f"the result is undecided: {_doubt(named[0], found.write)}"
     elif is_identical:
         text = "every stream behaved identically"
     elif any(row.thresholds.scope for row in found.rows):

@@ -1,7 +1,7 @@
 """Decides whether a figure of a run meets a limit, for objectives, `gate`, `find` and sweeps.
 
 Work of unknown outcome gives a figure bounds. If p99 is at least 66 s, it misses a limit of 50 s,
-and a limit of 80 s gets no verdict. A figure that is within its limit must also be supported by the
+and a limit of 80 s is undecided. A figure that is within its limit must also be supported by the
 run, because latencies look best when the worst work is missing from them; see `objection`.
 """
 
@@ -20,7 +20,7 @@ from foundation_lab.units.instants import equal
 from foundation_lab.units.values import Bounds
 
 LEAST_SUCCESS: Final = 0.1
-"""The share of successful work below which its latency gets no verdict."""
+"""The share of successful work below which its latency is undecided."""
 
 NOTABLE_SHARE: Final = 0.1
 """The share of the work that a figure may leave out. The value is a convention; it is enough to
@@ -51,7 +51,7 @@ class RunFigure(NamedTuple):
         quantile: If it is a latency of that work, its quantile; 0 for the mean.
         journeys: If that work is journeys or SimPy entities, each stream that the figure includes.
         is_error_rate: Unused; version 0.10.0 stored it.
-        obstacle: Why it gets no verdict whatever its value.
+        obstacle: Why it is undecided whatever its value.
         bounds: Its range, if work of unknown outcome could change it at all.
         why_bounded: The reason for the bounds, unless that work merely takes too long.
     """
@@ -70,7 +70,7 @@ class RunFigure(NamedTuple):
 
 
 class Judgement(NamedTuple):
-    """Whether a limit is met, with the `RunFigure.value` or the reason for having no verdict."""
+    """Whether a limit is met, with the `RunFigure.value` or why that is undecided."""
 
     met: bool
     observed: float | None = None
@@ -80,7 +80,7 @@ class Judgement(NamedTuple):
 def judge(reading: RunFigure, at_least: float | None, at_most: float | None) -> Judgement:
     """Return whether a figure meets its limits.
 
-    >>> judge(Reading(0.95), at_least=0.99, at_most=None)
+    >>> judge(RunFigure(0.95), at_least=0.99, at_most=None)
     Judgement(met=False, observed=0.95, undecided=None)
     """
     reason = objection(reading, at_least, at_most)
@@ -114,7 +114,7 @@ def objection(
         return reading.obstacle
     if reading.defects:
         reasons = {"violation": "a rule was violated", "undecided": "a rule is undecided"}
-        return reasons.get(reading.defects[0].kind, "the model has a bug")
+        return reasons.get(reading.defects[0].kind, "the model has a defect")
     if work is not None and work.standstill is not None:
         return f"{plural} {stood_still(work.standstill)}"
     if reading.bounds is not None:
@@ -130,9 +130,9 @@ def stood_still(since: float) -> str:
     """Return the words for a standstill.
 
     >>> stood_still(60.04)
-    'stood still from 60 s'
+    'stopped finishing at 60 s'
     """
-    return f"stood still from {number_text(since)} s"
+    return f"stopped finishing at {number_text(since)} s"
 
 
 def is_more_than(share: float, count: int, work: Client) -> bool:

@@ -207,11 +207,11 @@ class ObjectiveCell(cells.Cell):
         return self.runs - self.runs_met - self.runs_missed
 
     @property
-    def verdict(self) -> Literal["met", "missed", "no verdict"]:
+    def verdict(self) -> Literal["met", "missed", "undecided"]:
         """Missed if any run missed the objective, and met if all met it."""
         if self.runs_missed:
             return "missed"
-        return "met" if self.checks and self.runs_met == self.runs else "no verdict"
+        return "met" if self.checks and self.runs_met == self.runs else "undecided"
 
     @property
     def values(self) -> list[float]:

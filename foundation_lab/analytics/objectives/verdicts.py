@@ -49,11 +49,11 @@ class Verdict(msgspec.Struct, frozen=True):
             prefix ``journeys.``, it is that of the client's journeys.
         at_least: The lower limit, or ``None``.
         at_most: The upper limit, or ``None``.
-        observed: The observed value; ``None`` if there is no verdict, or only `bounds`.
+        observed: The observed value; ``None`` if it is undecided, or has only `bounds`.
         met: Whether the observed value is within the limits; false if there is none.
         start: The start of the objective's period in virtual seconds, or ``None``.
         until: The end of the period, or ``None``.
-        undecided: The reason why there is no verdict, or ``None``.
+        undecided: The reason why it is undecided, or ``None``.
         in_model_time: True if times are in the unit of a SimPy model.
         declares_time_unit: Likewise, true if they were converted from that unit to seconds.
         bounds: The range of the value, if work of unknown outcome could change it visibly. JSON
@@ -105,8 +105,8 @@ class Verdict(msgspec.Struct, frozen=True):
 
     @property
     def verdict(self) -> str:
-        """The verdict as text: met, missed or no verdict."""
-        return "no verdict" if self.undecided else "met" if self.met else "missed"
+        """The verdict as text: met, missed or undecided."""
+        return "undecided" if self.undecided else "met" if self.met else "missed"
 
     @property
     def observed_text(self) -> str:

@@ -253,11 +253,11 @@ def _processes(runs: ShownRuns) -> Table:
     rows = [(run, name, counts) for run in runs.every for name, counts in run.processes.items()]
     names = Column("process", [name for _, name, _ in rows], TEXT)
     columns = [
-        Column(key, [counts[key] for _, _, counts in rows], COUNT, key.replace("_", " "))
-        for key in ("exceptions", "timer_wins")
+        Column(key, [counts[key] for _, _, counts in rows], COUNT, heading)
+        for key, heading in {"exceptions": "exceptions", "timer_wins": "timed-out waits"}.items()
     ]
     table = _table(runs, [run for run, _, _ in rows], names, columns, "overview processes")
-    note = "a timer wins if a timeout ends a wait such as `request | env.timeout(1)`"
+    note = "`timer_wins` counts the timed-out waits, such as `request | env.timeout(1)`"
     return replace(table, notes=[note])
 
 

@@ -14,7 +14,7 @@ from foundation_lab.prose import code, of_stream, sentence, sentences
 from foundation_lab.recording.faults.names import name_faults
 from foundation_lab.recording.missing_data.cautions import IN_BRIEF, gaps_in
 from foundation_lab.recording.work.kinds import LATENCY
-from foundation_lab.units.formatting import count_text, first_few, joined
+from foundation_lab.units.formatting import count_text, first_few, joined, plural
 from foundation_lab.units.values import COUNT, SECONDS, OpenFigure, is_number
 
 if TYPE_CHECKING:
@@ -35,7 +35,7 @@ _MOST_RUNS: Final = 3
 
 def problems_of(facts: Facts) -> list[str]:
     """Return a clause on each reason why the numbers of a run are not the whole story."""
-    clauses = [_DEFECTS.get(defect.kind, "the model has a bug") for defect in facts.defects]
+    clauses = [_DEFECTS.get(defect.kind, "the model has a defect") for defect in facts.defects]
     clauses += ["the run ended with an error"] * (facts.status == "failed")
     clauses += map(IN_BRIEF.__getitem__, gaps_in(facts))
     return list(dict.fromkeys(clauses))
@@ -120,7 +120,7 @@ def _objectives(run: ShownRun, verdicts: Sequence[Verdict]) -> list[str]:
     if not verdicts:
         return []
     total, clock, clauses = count_text(len(verdicts), "objective"), run.scope.write.clock, []
-    for word, state in {"missed": "missed", "no verdict": "without a verdict"}.items():
+    for word in ("missed", "undecided"):
         own = [each for each in verdicts if each.verdict == word]
         has_values = word == "missed" and len(own) <= _MOST_NAMED
         subjects = dict.fromkeys(
@@ -128,7 +128,7 @@ def _objectives(run: ShownRun, verdicts: Sequence[Verdict]) -> list[str]:
             for each in own
         )
         if own:
-            clauses.append(f"{len(own)} of {total} {state}: {first_few(subjects, MOST_VALUES)}")
+            clauses.append(f"{len(own)} of {total} {word}: {first_few(subjects, MOST_VALUES)}")
     return clauses or [f"{len(verdicts)} of {total} met"]
 
 
@@ -188,13 +188,7 @@ def _failures(runs: ShownRuns) -> str:
     worst = found[0][0]
     tallies = facts.tallies_of(worst, "failed")
     if not any(each.streams for each in tallies):
-        # A stream without outcomes may have failed unnoticed.
-        streams = (stream for run in runs.every for stream in facts.streams_in(run))
-        return (
-            "no failures"
-            if all(one.label.has_outcomes for one in streams)
-            else "no recorded failures"
-        )
+        return _no_failures(runs, tallies)
     where = f" in {code(worst.label)}" * runs.are_several
     if not (failed := [each for each in tallies if each.affected]):
         return f"no known failures, but the outcome of {_counted(tallies[:1])} is unknown{where}"
@@ -206,6 +200,14 @@ def _failures(runs: ShownRuns) -> str:
     if stuck := sum(each.affected for each in facts.tallies_of(worst, "stuck")):
         return "" if stuck == sum(each.affected for each in failed) else f"in all, {text}"
     return text
+
+
+def _no_failures(runs: ShownRuns, tallies: Sequence[facts.Tally]) -> str:
+    """Name the work that did not fail, since a call may well have, if its caller handled that."""
+    streams = (stream for run in runs.every for stream in facts.streams_in(run))
+    if not (tallies and all(one.label.has_outcomes for one in streams)):
+        return "no recorded failures"  # a stream without outcomes may have failed unnoticed
+    return f"no {joined([plural(each.noun) for each in tallies], ' or ')} failed"
 
 
 def _counted(tallies: Sequence[facts.BadWork]) -> str:

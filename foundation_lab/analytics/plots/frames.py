@@ -133,7 +133,7 @@ def _over_time(given: pl.DataFrame, about: About, column: str | None, time: str)
     """Draw the values of calls or other work as dots, and other columns as lines."""
     if time == "time" and column is None and set(given.columns) >= _OF_FINDINGS:
         raise ValueError(
-            "The rows of this dataframe are findings about different metrics, not values over "
+            "The rows of this dataframe are results for different metrics, not values over "
             "time. Plot the result instead of its frame, as in lab.plot(result)."
         )
     if time == "time" and default_time(given, None) not in given.columns:

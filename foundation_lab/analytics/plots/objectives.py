@@ -37,7 +37,7 @@ def objective_chart(table: ObjectiveTable, *, is_whole: bool) -> Chart:
         rows = enumerate(table.rows[place] for place in places)
         if cells := {row: own[target] for row, own in rows if target in own}:
             unknown = sum(cell.runs_inconclusive for cell in cells.values())
-            remark = f"{count_text(unknown, 'run')} without a verdict" if unknown else ""
+            remark = f"{count_text(unknown, 'run')} undecided" if unknown else ""
             column = DotColumn(
                 plain(target.subject),
                 _UNITS.get(target.unit, NUMBER),

@@ -343,7 +343,8 @@ def steady_state(
     This combines three steps: `warm_up` finds the initial values to discard,
     `effective_sample_size` widens the interval to account for autocorrelation, and `run_length`
     estimates how long the run must be. Values are discarded only if the beginning clearly differs
-    from the rest. For skewed data, the interval extends further towards the long tail.
+    from the rest. For skewed data, the interval extends further towards the long tail, but a few
+    dozen such values still make it too narrow.
 
     Args:
         frame: A recording, or a polars or pandas dataframe with rows in any order.

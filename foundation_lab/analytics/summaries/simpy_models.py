@@ -117,8 +117,8 @@ class ModelProcess(msgspec.Struct, frozen=True):
 
     about: ClassVar = Description(
         "Processes",
-        "process, started, ended, exceptions = failed, timer_wins, running, mean_lifetime, "
-        "p95_lifetime",
+        "process, started, ended, exceptions = failed, timed-out waits = timer_wins, running, "
+        "mean_lifetime, p95_lifetime",
         note="Processes that started during a warm-up count only as running.",
     )
 

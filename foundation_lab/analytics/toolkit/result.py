@@ -76,8 +76,8 @@ class Analysis(Result):
         frame: The table as a polars dataframe, with the most important row first. Times and
             durations are in seconds, and error rates are fractions from 0 to 1.
             A group or parameter that is named like another column gets a trailing underscore.
-        outcome: ``"found"``, ``"not found"`` or ``"undecided"``. The last means inconclusive,
-            because an effect is large but not statistically significant or there is too little
+        outcome: ``"found"``, ``"not found"`` or ``"undecided"``. The last means that
+            an effect is large but not statistically significant, or that there is too little
             data. Percentiles, histograms and breakdowns have the outcome ``None``.
     """
 

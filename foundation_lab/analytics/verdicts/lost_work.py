@@ -406,7 +406,7 @@ class _StreamCheck:
         run, first = self._runs[0][0], min(times)
         unit = "" if run.has_unknown_unit else " s"
         when = duration_text(first) if run.time_unit else f"{number_text(first)}{unit}"
-        statement = f"{self.stream.subject} stalled at {when}"
+        statement = f"{self.stream.subject} stopped finishing at {when}"
         statement += f" in {self._of_runs(len(times))}"
         is_allowed = any(
             each.covers_failures and (each.has_period or each.whose not in _OF_ALL_WORK)
@@ -516,7 +516,7 @@ class _StreamCheck:
         """Return how to allow the loss. A stream that has stalled meets no whole-run limit."""
         if any(work.standstill is not None for _, work in self._runs):
             metric = code(names.join(self.stream.name, "success"))
-            return f"if that is intended, give {metric} an objective that ends before the stall."
+            return f"if that is intended, give {metric} an objective that ends before that time."
         worst = max(_lost(one, at_worst=True) / one.count for _, one in self._runs if one.count)
         limit = {names.join(self.stream.name, "error_rate"): f"{math.ceil(100 * worst)}%"}
         return f"if that is intended, allow it with {code(f'at_most={limit}')}."
@@ -686,7 +686,7 @@ class _StreamCheck:
             return None
         worst = max(found, key=lambda freeze: freeze.share)
         statement = (
-            f"{code(worst.client)} users were frozen in {self._of_runs(len(found))}. "
+            f"{code(worst.client)} users were held up in {self._of_runs(len(found))}. "
             f"{'In the worst, they' if found[1:] else 'They'} spent {share_text(worst.share)} of "
             f"their time waiting for {count_text(worst.requests, 'request')}, and sent nothing "
             "meanwhile"

@@ -124,7 +124,7 @@ def _card_of(
 ) -> Card:
     shown, on_others = shown_verdicts(verdicts)
     undecided = (verdict for verdict in shown if verdict.undecided)
-    reasons = [f"no verdict on {label_of(each, clock)}: {each.undecided}" for each in undecided]
+    reasons = [f"undecided for {label_of(each, clock)}: {each.undecided}" for each in undecided]
     keys = (names.split(each.name)[1] for each in verdicts if not each.quantity)
     has_latency = any(names.quantile_of(key) is not None for key in keys)
     footer = ["latency excludes failures"] * has_latency + list(_notes_on_splits(splits))

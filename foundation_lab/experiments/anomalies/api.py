@@ -115,7 +115,11 @@ def anomalies(
 
         An outlier in a time series has the values just before it as its `baseline`, and lasts
         until the series is halfway back. A healthy series that wanders or has cycles may have one
-        such outlier in 1,000 values.
+        such outlier in 1,000 values. A drop of less than tenfold in its first 5% is a warm-up.
+
+        A silence of four hours or more is taken for a night, unless other days were busy then.
+        Use `lab.trends` for a slow rise, and ``by="service"`` if most requests bypass a queue.
+        Incidents at random times do not line up across seeds, so look for them in single runs.
 
         With `seeds`, an unconfirmed backlog becomes a caution, while a clear incident stays
         ``found``. The reruns are serial, and send no notifications.

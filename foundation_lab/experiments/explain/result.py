@@ -228,7 +228,7 @@ class Explanation(Result):
         if problem is None and undecided:
             return f"There is no violation to explain. {undecided[0].removesuffix('.')}"
         if problem is None and not self._facts._rules:
-            return "There is nothing to explain: the recording has no verdict of a monitor"
+            return "There is nothing to explain: the recording has no result of a monitor"
         if problem is None:
             return "There is nothing to explain: no monitor reported a violation"
         if problem.kind == "exception":

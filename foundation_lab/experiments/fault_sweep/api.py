@@ -152,7 +152,10 @@ def fault_sweep(
 
     Notes:
         A stream without a limit on its failures may lose as much work as `gate` allows. More
-        counts as a missed limit.
+        counts as a missed limit. Closed-loop users send nothing while they wait, so they miss a
+        limit on p99 if over 1% of their time is spent beyond it, or if they are held up for long.
+        A fault is ``undecided`` if its work in flight could not be followed, and a limit lies
+        within the bounds at the longest duration.
 
         Policies such as retries, timeouts and circuit breakers run inside their caller, and are
         crashed only if you name them. Links between agents must be named too, unless you

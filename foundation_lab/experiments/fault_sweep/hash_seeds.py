@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from foundation_lab.experiments.fault_sweep.search import Probe
 
 DEPENDS_ON_HASHES: Final = Note(
-    "the model's runs depend on Python's hash seed, so a finding may not repeat in another process",
+    "the model's runs depend on Python's hash seed, so a result may not repeat in another process",
     "loop over `sorted(...)` instead of a set, and avoid `hash()`",
 )
 

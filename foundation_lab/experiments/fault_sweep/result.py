@@ -68,7 +68,7 @@ class FaultSweep(WithFindings):
         - `target`, `fault`, `start`, `parameters`: the component (a pair is joined by `` + ``),
           the kind of fault, when it starts, and its settings, such as ``factor=10``.
         - `verdict`: ``tolerated``, ``limit missed``, ``not recovered``, ``defect`` for a violated
-          invariant or an exception, or ``no verdict`` if only a drain, or a check
+          invariant or an exception, or ``undecided`` if only following the work, or a check
           with a larger budget, could have decided.
         - `breaks_at`, `stays_down_at`, `defect_at`: the shortest duration in seconds that breaks a
           limit or an invariant, that is permanent, and that causes a defect. Each is null if no

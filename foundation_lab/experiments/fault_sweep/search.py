@@ -44,7 +44,7 @@ if TYPE_CHECKING:
     from foundation_lab.faults import Fault
 
 TOLERATED: Final = "tolerated"
-UNDECIDED: Final = "no verdict"
+UNDECIDED: Final = "undecided"
 MISSED: Final = "limit missed"
 DOWN: Final = "not recovered"
 DEFECT: Final = "defect"

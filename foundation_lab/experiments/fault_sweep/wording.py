@@ -53,7 +53,7 @@ BREAKING: Final = (MISSED, DOWN, DEFECT)
 _GRAVE: Final = {
     DEFECT: "faults that expose a defect",
     DOWN: "faults without recovery",
-    UNDECIDED: "faults without a verdict",
+    UNDECIDED: "undecided faults",
 }
 
 
@@ -153,7 +153,7 @@ def length_text(duration: float | None) -> str:
 
 def _headline(found: FaultSweep) -> str:
     if not found._findings:
-        return f"{PARTIAL}: no fault has a verdict"
+        return f"{PARTIAL}: every fault is undecided"
     first = found._findings[0]
     if not found.interrupted:
         if first.verdict == TOLERATED:
@@ -178,17 +178,17 @@ def _effect(first: CellFinding, found: FaultSweep) -> str:
     if gaps:
         missed = f"loses work that no limit covers ({metrics})"
         if all(names.split(metric)[1] == "max" for metric in gaps):
-            missed = f"freezes closed-loop users, who send nothing meanwhile ({metrics})"
+            missed = f"holds up closed-loop users, who send nothing meanwhile ({metrics})"
     undecided = f"the limit on {metrics}"
     if first.trial.open_rules:
         undecided = code(first.trial.open_rules[0])
     effect = {
         DEFECT: "violates an invariant"
         if first.trial.is_violation
-        else "exposes a bug in the model",
+        else "exposes a defect in the model",
         DOWN: f"leaves the system not recovered by {duration_text(found._call.timing.doubled)}",
         MISSED: missed,
-        UNDECIDED: f"leaves {undecided} without a verdict",
+        UNDECIDED: f"leaves {undecided} undecided",
     }[first.verdict]
     length = f" lasting {duration_text(first.duration)}" if first.duration else ""
     return f"{name_of(first.cell)}{length} {effect}"

@@ -117,11 +117,11 @@ _MOST_NAMED: Final = 2
 """The values of an attribute that the headline lists."""
 
 MET: Final = "met"
-TOO_CLOSE: Final = "too close"
+UNDECIDED: Final = "undecided"
 MISSED: Final = "missed"
 NO_VALUE: Final = "no value"
 FAILED: Final = "failed"
-VERDICTS: Final = (MET, TOO_CLOSE, MISSED, NO_VALUE, FAILED)
+VERDICTS: Final = (MET, UNDECIDED, MISSED, NO_VALUE, FAILED)
 """From the best to the worst. A value has the worst verdict of its limits."""
 
 _NOTHING_TO_MEET: Final = (
@@ -148,9 +148,8 @@ class Found(Result):
         too_close: Earlier values that might also meet the limits, but need more runs to tell.
         steps: One row per tested value and limit or objective, with `value`, `metric`, `limit`,
             `estimate`, `low`, `high`, `runs`, `met` (the runs within the limit) and `verdict`. The
-            verdict is ``met``, ``missed``, ``too close``, ``no value`` (a run returned ``None`` or
-            NaN), ``failed`` (a run failed) or ``undecided`` (the search moved on). The intervals
-            are adjusted for repeated testing.
+            verdict is ``met``, ``missed``, ``undecided``, ``no value`` (a run returned ``None`` or
+            NaN) or ``failed`` (a run failed). The intervals are adjusted for repeated testing.
         results: The `Results` of all runs.
         range: For a learned model, the first value that meets the limits at each end of the
             forecast range, faster end first. An entry is ``None`` if no value does.
@@ -201,7 +200,7 @@ class Found(Result):
                 f"the search was interrupted after {count_text(len(self.results), 'run')}"
             )
         tried = [as_text(runs.setting[self.name]) for runs in self.results.runs]
-        for words, was_run in (("too close to call", True), ("not tried within `max_runs`", False)):
+        for words, was_run in ((UNDECIDED, True), ("not tried within `max_runs`", False)):
             if values := [
                 each for each in self.too_close if (self._text(each) in tried) == was_run
             ]:
@@ -390,7 +389,7 @@ def _limits_in_words(conditions: Sequence[Criterion]) -> Iterator[str]:
 def _verdict_cell(verdict: str, check: _Check) -> Worded:
     """Return a verdict, with its reason if the other cells of its row do not show one."""
     is_puzzling = check.met == check.runs or check.limit.allows(figure_in(check.interval))
-    if verdict in {MISSED, TOO_CLOSE} and check.reason and is_puzzling:
+    if verdict in {MISSED, UNDECIDED} and check.reason and is_puzzling:
         return Worded(verdict, Phrase(f"{verdict}: {plain(check.reason)}"))
     return Worded(verdict, verdict)
 
@@ -458,7 +457,7 @@ def find(
     Notes:
         A value is rejected if any of its runs fails, has a bug, violates a rule, stalls, or
         produces no value for a limited metric. It is also rejected if it loses work that would fail
-        a `gate`, if unfinished work leaves a limit without a verdict, or if a SimPy wait time is
+        a `gate`, if unfinished work leaves a limit undecided, or if a SimPy wait time is
         limited and most requests never got the resource.
     """
     experiment = Experiment(model, **options)
@@ -553,9 +552,8 @@ class _Search:
         for at in sorted(self._checks):
             for limit, _, interval, runs, met, verdict, _ in self._checks[at]:
                 is_unconfirmed = at in undecided and self._verdict(at) == MET
-                was_left = is_unconfirmed or (verdict == TOO_CLOSE and at not in close)
                 estimate, low, high, _ = interval
-                shown = "undecided" if was_left else verdict
+                shown = UNDECIDED if is_unconfirmed else verdict
                 tried_values.append(self._shown(at))
                 rows.append((limit.metric, limit.value, estimate, low, high, runs, met, shown))
         steps = pl.DataFrame(rows, schema=_STEPS, orient="row")
@@ -578,14 +576,14 @@ class _Search:
     def _remedy(self, at: int) -> str:
         """Return what would decide a value that is too close to call."""
         value = code(f"{self.name}={as_text(self._shown(at))}")
-        checks = [check for check in self._checks[at] if check.verdict == TOO_CLOSE]
+        checks = [check for check in self._checks[at] if check.verdict == UNDECIDED]
         outcomes = self._runs[at].finished
         count = max(2 * len(outcomes), SEEDS)
         while count <= MOST_RUNS:
             confidence = self._confidence_like(count, len(outcomes), max(2 * count, self.max_runs))
             expected = ((each.limit, each.metric.estimate(outcomes, confidence)) for each in checks)
             verdicts = {_verdict_on_interval(*each) for each in expected}
-            if MISSED in verdicts or TOO_CLOSE not in verdicts:
+            if MISSED in verdicts or UNDECIDED not in verdicts:
                 runs = f"about {count:,} runs would decide {value}"
                 return f"{runs}, so raise `max_runs` or use longer runs"
             count *= 2
@@ -705,7 +703,7 @@ class _Search:
 
     def _verdict(self, at: int) -> str:
         if at not in self._checks:
-            return TOO_CLOSE
+            return UNDECIDED
         # If all its runs failed, a value has no objectives to check.
         return max((each.verdict for each in self._checks[at]), key=VERDICTS.index, default=FAILED)
 
@@ -736,15 +734,15 @@ def _verdict_on_runs(judged: JudgedSetting, condition: Criterion) -> str:
         return MISSED
     if condition.lacks_values:
         return NO_VALUE
-    return TOO_CLOSE if judged.losses else MET
+    return UNDECIDED if judged.losses else MET
 
 
 def _verdict_on_interval(limit: Limit, interval: IntervalEstimate) -> str:
     if (figure := figure_in(interval)) is None:
         return MISSED
     if interval.low is None and math.isfinite(figure):  # too few runs or values
-        return TOO_CLOSE
+        return UNDECIDED
     ends_within = [limit.allows(interval.low), limit.allows(interval.high)]
     if all(ends_within):
         return MET
-    return TOO_CLOSE if any(ends_within) else MISSED
+    return UNDECIDED if any(ends_within) else MISSED

@@ -350,7 +350,7 @@ class ObjectiveValue(NamedTuple):
     """The value of an objective in one run.
 
     Attributes:
-        value: The value; ``None`` if the run has no verdict, or only bounds.
+        value: The value; ``None`` if the run is undecided, or has only bounds.
         text: The value with its unit, or the reason why there is none.
         met: Whether the run met the objective.
         is_decided: Whether it has a verdict.
@@ -374,11 +374,11 @@ class Objective(NamedTuple):
         return {seed: each for seed, each in self.observations.items() if not each.met}
 
     @property
-    def verdict(self) -> Literal["met", "missed", "no verdict"]:
-        """Met if all runs met it; no verdict if none of the other runs has one."""
+    def verdict(self) -> Literal["met", "missed", "undecided"]:
+        """Met if all runs met it; undecided if none of the other runs missed it."""
         if not self.misses:
             return "met"
-        return "missed" if any(each.is_decided for each in self.misses.values()) else "no verdict"
+        return "missed" if any(each.is_decided for each in self.misses.values()) else "undecided"
 
     @property
     def _values(self) -> list[float]:
@@ -429,7 +429,7 @@ class Verdicts(Result):
         """The model's objectives, the limits, and the error rates of streams that lost work.
 
         Its monitored rules come first if one was violated, or if there is nothing else. A violated
-        rule leaves objectives and limits without a verdict. The list is empty if no run completed.
+        rule leaves objectives and limits undecided. The list is empty if no run completed.
         """
         if not self._complete:
             return []
@@ -486,19 +486,19 @@ class Verdicts(Result):
         losses = self._judged.deciding_losses
         if losses and not self.errors and all(run.meets_limits for run in self._judged.runs):
             loss = min(losses, key=lambda gap: gap.is_undecided)
-            verdict = "has no verdict" if loss.is_undecided else "failed"
+            verdict = "is undecided" if loss.is_undecided else "failed"
             return f"{verdict}: {plain(loss.statement)}."
         misses = [miss.text for each in self.objectives for miss in each.misses.values()]
         open_questions = (TOO_LONG, UNSURE, *IN_BRIEF.values())
         reasons = [*misses, *self.errors]
         if reasons and all(text.endswith(open_questions) for text in reasons):
-            return f"has no verdict: {reasons[0]}."
+            return f"is undecided: {reasons[0]}."
         reasons = self._breakdowns()[:1]
         if self.errors:
             reasons.append(f"{planned - complete} of {count_text(planned, 'run')} did not complete")
         judged = self.objectives
         if any(rule.verdict == "missed" for rule in self._monitored()):
-            judged = self._monitored()  # the objectives have no verdict
+            judged = self._monitored()  # the objectives are undecided
             objectives = count_text(len(judged), "rule")
         if unmet := sum(each.verdict != "met" for each in judged):
             seeds = {seed for each in judged for seed in each.misses}

@@ -147,7 +147,7 @@ def recovery(row: FaultRow) -> str | float | Remarked:
     if row.outcome == "no harm" and row.compared_with == "before":
         return "no clear harm"
     if row.may_be_chance:
-        return "inconclusive"
+        return "undecided"
     if row.recovered_at is None:
         return Strong(row.outcome) if row.outcome == "not recovered" else row.outcome
     if row.outcome == "left stuck work":

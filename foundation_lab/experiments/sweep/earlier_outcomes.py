@@ -47,7 +47,7 @@ _BY_END: Final = Caution(
 _UNFOLLOWED: Final = Caution(
     "unfollowed_work",
     "An earlier version saved these runs. It left a backlog out of latencies and error rates, and "
-    "counted stalled work as failed even if it succeeded later",
+    "counted held-up work as failed even if it succeeded later",
     _RERUN,
 )
 _WITHOUT_REFUSALS: Final = Caution(

@@ -494,9 +494,9 @@ class Results(Result):
             - The `worst` value of any run, which decides the verdict, and the `lowest` and
               `highest`.
             - The number of `runs`, with `runs_met` and `runs_inconclusive`. A run that raised an
-              error is inconclusive.
+              error is undecided.
             - The `verdict`: ``missed`` if any run broke the limit, ``met`` if every run met it,
-              and otherwise ``no verdict``.
+              and otherwise ``undecided``.
             - `budget_used`, the share of the error budget that the worst run used. It is null
               unless the objective limits a success or error rate.
 

@@ -53,6 +53,9 @@ class Aggregates:
       and maximum, which are exact up to a single rounding, and quantiles accurate to 0.8%.
     - For each label (a string or boolean field), the number of occurrences of each value.
 
+    They cannot tell which items failed, so sweeps get no latency for model calls, background jobs
+    or your own events if any did. Their gates only warn of failed spans and refused messages.
+
     Args:
         events: The summary of each event, sorted by name.
         facts: Metadata about the run, such as its name and seed.

@@ -1,6 +1,7 @@
 """How often the processes of each function raised an exception, or lost a race to a timer.
 
-These are plain counts, and not failures: a process may retry, or be meant to wake up.
+These are plain counts, and not failures: a process may retry, or be meant to wake up. Only an
+``env.timeout`` inside a condition is a timer, and not a process that sleeps.
 """
 
 from __future__ import annotations

@@ -42,7 +42,7 @@ def caution_on(estimates: Sequence[Estimate], in_runs: str = "") -> str:
 
     >>> caution_on([Estimate("requests", "web", 40, 12)])
     'Some figures only have bounds: the run ended with 40 `web` requests in flight, 12 of them
-    overdue or in a backlog.'
+    unusually old or queued.'
     """
     if not estimates:
         return ""
@@ -53,7 +53,7 @@ def caution_on(estimates: Sequence[Estimate], in_runs: str = "") -> str:
     if unknown:
         text = f"Some figures only have bounds{scope} ended with {work} in flight"
         is_all = unknown == sum(estimate.in_flight for estimate in estimates)
-        text += "." if is_all else f", {unknown:,} of them overdue or in a backlog."
+        text += "." if is_all else f", {unknown:,} of them unusually old or queued."
     return printable(f"{text} That work could not be followed: {reason}." if reason else text)
 
 
@@ -69,7 +69,7 @@ def advice_on(run: Events | Aggregates, *, shows_any: bool = True) -> list[Note]
         if shows_any and not any(estimate.is_about(each.kind, each.group) for estimate in estimates)
     ]
     if estimates and estimates[0].reason is not None:
-        text = f"The open work could not be followed: {estimates[0].reason}."
+        text = f"The work in flight could not be followed: {estimates[0].reason}."
         has_bounds = any(estimate.overdue for estimate in estimates)
         notes.append(
             Note(printable(text if has_bounds else f"Some figures may be too good. {text}"))
@@ -87,7 +87,7 @@ def _on_followed(followed: FollowedWork) -> Note:
         return Note("")
     state = "were still advancing" if followed.is_advancing else "made no progress under load"
     return Note(
-        f"The {plural(subject)} of unknown outcome {state} when the drain phase ended",
+        f"The {plural(subject)} of unknown outcome {state} when last followed",
         "a longer run would decide them, or a declared limit such as a timeout.",
     )
 

@@ -57,7 +57,7 @@ MOST_DEFECTS: Final = 2
 """The number of defects that open the report. The rest are cautions."""
 
 _SYMPTOMS: Final = {
-    "stalled": "{noun}s stalled at {time}",
+    "stalled": "{noun}s stopped finishing at {time}",
     "stuck": "{affected:,} of {total} never finished",
     "failed": "{affected:,} of {total} failed ({share})",
     "too long": "{affected:,} {noun}s " + TOO_LONG,

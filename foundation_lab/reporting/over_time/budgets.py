@@ -81,7 +81,7 @@ def _of_run(run: Recording) -> Chart:
     shown, on_values = shown_verdicts(list(objectives))
     budgets = {each: found for each in shown if (found := budget_of(each)) and found.allowed}
     if not budgets:
-        reasons = [f"No verdict: {each.undecided}." for each in verdicts if each.undecided]
+        reasons = [f"Undecided: {each.undecided}." for each in verdicts if each.undecided]
         return empty_chart(_TITLE, " ".join([*reasons[:1], _NOTHING_TO_DRAW]))
 
     curves = []
@@ -94,7 +94,7 @@ def _of_run(run: Recording) -> Chart:
     finding = f"{subject} used {used_text(budget.bad, budget)} of its error budget"
     notes = list(on_values)
     if others := len(shown) - len(budgets):
-        notes.append(f"not drawn: {count_text(others, 'objective')} without a budget or a verdict")
+        notes.append(f"not drawn: {count_text(others, 'objective')}, undecided or without a budget")
     return _chart(Timeline.of(run), curves, finding, notes)
 
 

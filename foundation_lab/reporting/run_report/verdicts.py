@@ -59,7 +59,7 @@ def findings(request: ReportRequest) -> Iterator[Section]:
         Section("Also", [*also, *advice]),
         Section("Model", list(source.model(request))),
     ]
-    yield Section("Findings", blocks, anchor="evidence")
+    yield Section("Evidence", blocks, anchor="evidence")
 
 
 def effects(request: ReportRequest) -> Iterator[Section]:

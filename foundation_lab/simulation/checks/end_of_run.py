@@ -133,7 +133,7 @@ class Ending:
 
         if self._was_over:
             return {}
-        advice = f"the run was not drained to see whether it is awaited later: {reason}"
+        advice = f"the run was not continued to see whether it is awaited later: {reason}"
         cautions = {
             defect: Caution(UNAWAITED_TASK, defect.text.replace(_DIED, _FAILED, 1)[:-1], advice)
             for defect in self.defects
@@ -288,7 +288,7 @@ def warn_of_defects(defects: Sequence[Defect]) -> None:
         lines = "".join(f"\n  {defect.text}" for defect in defects)
         headline = "The model is defective, so the results of this run may be wrong"
         if all(defect.kind == "undecided" for defect in defects):
-            headline = "This run does not pass, because a check has no verdict"
+            headline = "This run does not pass, because a check is undecided"
         warn(f"{headline}:{lines}", ModelDefect)
 
 

@@ -96,14 +96,14 @@ def _totals(searched: list[Verdict]) -> str:
     exhausted = sum(verdict.is_exhausted for verdict in searched)
     return (
         f"{count_text(len(searched), 'test')} searched in {count_text(runs, 'run')}: "
-        f"{failed} with a finding"
+        f"{failed} with a failure"
         + (f", {warned} with a warning" if warned else "")
         + (f", {exhausted} searched exhaustively" if exhausted else "")
     )
 
 
 def _runs_of(test: str, verdict: Verdict) -> str:
-    ending = " (a finding)" if verdict.findings else " (complete)" if verdict.is_exhausted else ""
+    ending = " (a failure)" if verdict.findings else " (complete)" if verdict.is_exhausted else ""
     return f"{count_text(verdict.runs, 'run'):>13}  {test}{ending}"
 
 

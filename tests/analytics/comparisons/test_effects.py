@@ -212,7 +212,7 @@ def test_ranking_puts_regressions_and_failures_first_and_load_last():
         (
             [USUAL, LIFO],
             (
-                "The result is inconclusive: `web` p99 latency rose from 1 s to 4 s, which is "
+                "The result is undecided: `web` p99 latency rose from 1 s to 4 s, which is "
                 "not statistically significant."
             ),
             ["to decide, run more seeds"],

@@ -59,7 +59,7 @@ def test_an_objective_that_is_met_by_skipping_work_names_that_work():
 
 
 def test_a_lost_verdict_is_a_change():
-    assert ("orders.p50", "no verdict") in flips(compared(errors=1))
+    assert ("orders.p50", "undecided") in flips(compared(errors=1))
 
 
 def test_a_lost_verdict_is_undecided_and_no_miss():

@@ -160,7 +160,7 @@ def assert_is_shown_or_refused(kind, name, by):
     if kind in OTHER_WORK and name in OF_ALL_CALLS and not (kind == "broker" and by):
         assert f"{len(KINDS[kind]().work())} {OTHER_WORK[kind]}s" in shown
     if kind in OTHER_WORK and name == "investigate":
-        assert f"main work of this recording is its {OTHER_WORK[kind]}s" in shown
+        assert f"recording is mainly about its {OTHER_WORK[kind]}s" in shown
     if not by or kind not in OTHER_WORK.keys() - {"agents"}:  # groups are drawn alike for all work
         assert_is_drawn(result, kind, name, by)
 

@@ -41,10 +41,10 @@ def run(brief_drain):  # noqa: F811
     ("metric", "limit", "verdict"),
     [
         ("p99", 60, "missed"),
-        ("p99", 1000, "no verdict"),
+        ("p99", 1000, "undecided"),
         ("p90", 60, "missed"),
         ("error_rate", 0.9, "met"),
-        ("error_rate", 0.01, "no verdict"),
+        ("error_rate", 0.01, "undecided"),
     ],
 )
 def test_a_backlog_that_outlasts_the_run_is_judged_by_its_bounds(run, metric, limit, verdict):
@@ -84,11 +84,11 @@ def stalled(seed=1):
 def test_a_stall_that_ends_after_the_run_meets_no_limit_and_fails_nothing():
     run = lab.run(stalled, until=60)
     verdicts = [each.verdict for each in objectives(run)]
-    assert verdicts == ["no verdict", "missed", "no verdict", "met"]
+    assert verdicts == ["undecided", "missed", "undecided", "met"]
     assert summarise(run).requests.failed == 0
 
 
-@pytest.mark.parametrize(("seconds", "verdict"), [(0.9, "met"), (1.5, "no verdict")])
+@pytest.mark.parametrize(("seconds", "verdict"), [(0.9, "met"), (1.5, "undecided")])
 def test_the_backlog_of_a_simpy_model_denies_a_verdict_on_its_latency(seconds, verdict):
     def visit(env, teller, arrival):
         yield env.timeout(arrival)

@@ -86,7 +86,7 @@ def test_a_selection_that_cannot_apply_is_refused(run, name, error, hint):
 
 def test_a_model_with_a_misspelled_value_does_not_pass():
     run = lab.run(shared, until=10, overrides={"objectives": {"jobs{tenant=glod}.failed": 0}})
-    assert verdicts(run) == {"jobs{tenant=glod}.failed": "no verdict"}
+    assert verdicts(run) == {"jobs{tenant=glod}.failed": "undecided"}
 
 
 def test_a_saved_run_keeps_its_objectives(tmp_path):
@@ -160,7 +160,7 @@ def test_a_small_tenants_open_work_is_followed_or_gives_no_verdict():
     assert verdicts(followed) == {"jobs{tenant=small}.p99": "missed"}
     sim = stranded()
     sim.run(until=40)
-    assert set(verdicts(sim.recording.with_objectives(at_most=limit)).values()) == {"no verdict"}
+    assert set(verdicts(sim.recording.with_objectives(at_most=limit)).values()) == {"undecided"}
 
 
 def test_of_many_values_only_the_worst_are_shown():

@@ -89,12 +89,12 @@ def test_aggregates_judge_what_they_can():
     limits = {"error_rate": 0.05, "web.p99": 1, "journeys.p99": 1, "mail.p99": 9}
     overrides = {"declared": {"at_most": limits}, "keep": "aggregates"}
     summary = summarise_aggregates(lab.aggregate(shop, until=20.9, overrides=overrides))
-    assert [each.verdict for each in summary.objectives] == ["missed", "met", *["no verdict"] * 2]
+    assert [each.verdict for each in summary.objectives] == ["missed", "met", *["undecided"] * 2]
 
 
 def test_a_misspelled_stream_is_never_met():
     declared = {"at_most": {"wbe.throughput": 5, "journeys.wbe.count": 5, "bd.utilisation": 1}}
-    assert verdicts(lab.run(shop(declared=declared), until=3)) == ["no verdict"] * 3
+    assert verdicts(lab.run(shop(declared=declared), until=3)) == ["undecided"] * 3
 
 
 @pytest.mark.parametrize(

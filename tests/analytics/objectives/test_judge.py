@@ -25,20 +25,20 @@ def work(started=200, ok=200, failed=0, **others):
     ("bounds", "at_least", "at_most", "verdict"),
     [
         ((5, 12), None, 12, "met"),
-        ((5, 12), None, 11, "no verdict"),
-        ((5, 12), None, 5, "no verdict"),
+        ((5, 12), None, 11, "undecided"),
+        ((5, 12), None, 5, "undecided"),
         ((5, 12), None, 4, "missed"),
         ((5, 12), 5, None, "met"),
-        ((5, 12), 12, None, "no verdict"),
+        ((5, 12), 12, None, "undecided"),
         ((5, 12), 13, None, "missed"),
-        ((5, 12), 7, 9, "no verdict"),
+        ((5, 12), 7, 9, "undecided"),
         ((66, math.inf), None, 50, "missed"),
-        ((66, math.inf), None, 1e9, "no verdict"),
+        ((66, math.inf), None, 1e9, "undecided"),
     ],
 )
 def test_a_limit_is_judged_at_both_bounds(bounds, at_least, at_most, verdict):
     met, _, undecided = judge(RunFigure(None, bounds=Bounds(*bounds)), at_least, at_most)
-    assert (met, bool(undecided)) == (verdict == "met", verdict == "no verdict")
+    assert (met, bool(undecided)) == (verdict == "met", verdict == "undecided")
 
 
 def test_bounds_that_look_equal_still_deny_a_verdict_between_them():
@@ -58,7 +58,7 @@ def test_bounds_that_look_equal_still_deny_a_verdict_between_them():
         (work(started=12, ok=3), 0.5, None),
         (work(ok=20, failed=180), 0.5, None),
         (work(ok=10, failed=190), 0.5, "only 5 % succeeded"),
-        (work(ok=199, stuck=1, standstill=60), None, "requests stood still from 60 s"),
+        (work(ok=199, stuck=1, standstill=60), None, "requests stopped finishing at 60 s"),
         (work(ok=10, stuck=190), None, None),
     ],
 )
@@ -73,7 +73,7 @@ def test_a_miss_keeps_its_value_in_a_run_that_stood_still():
     assert judge(reading, at_least=0.9, at_most=None) == (False, 0.5, None)
 
 
-@pytest.mark.parametrize(("kind", "word"), [("bug", "bug"), ("violation", "rule")])
+@pytest.mark.parametrize(("kind", "word"), [("bug", "defect"), ("violation", "rule")])
 def test_a_run_with_a_defect_meets_no_limit(kind, word):
     judgement = judge(RunFigure(1, defects=[Defect(kind, "It broke.")]), 0, None)
     assert not judgement.met

@@ -52,7 +52,7 @@ def summary_of(path: Path, *changes: str) -> Summary:
     return summarise(lab.run(path, overrides=changes))
 
 
-@pytest.mark.parametrize(("start", "verdict"), [(20.5, "met"), (3.5, "no verdict")])
+@pytest.mark.parametrize(("start", "verdict"), [(20.5, "met"), (3.5, "undecided")])
 def test_failed_requests_do_not_count_as_fast(path: Path, start: float, verdict: str) -> None:
     changes = [outages((start, 200))]
     recording = lab.run(path, overrides=changes)
@@ -76,7 +76,7 @@ def test_failed_requests_do_not_count_as_fast(path: Path, start: float, verdict:
 def test_run_without_a_verdict_fails_and_says_why(path: Path) -> None:
     done = command_line("run", path, "--set", outages((3.5, 200)), folder=path.parent)
     assert done.returncode == 1
-    assert re.search(r"No verdict.+only [\d.]+ % succeeded", " ".join(done.stdout.split()))
+    assert re.search(r"Undecided.+only [\d.]+ % succeeded", " ".join(done.stdout.split()))
     assert "96.5 s" in done.stdout.partition("downtime")[2]
     (page,) = path.parent.glob("runs/*/report.html")
     assert read_table(page.read_text(encoding="utf-8"), "totals")[0]["p99"] == "250 ms"
@@ -129,7 +129,7 @@ def test_a_miss_is_not_rounded_to_its_limit() -> None:
 def test_period_needs_events(path: Path) -> None:
     change = objective("metric: max, at_most: 1, from: 5")
     (verdict,) = summarise_aggregates(lab.aggregate(path, overrides=[change])).objectives
-    assert verdict.verdict == "no verdict"
+    assert verdict.verdict == "undecided"
     run = ("run", path, "-q", "--no-report", "--set", change, "--keep")
     assert "--keep events" in refused(command_line(*run, "aggregates", folder=path.parent))
     assert command_line(*run, "events", folder=path.parent).returncode == 0
@@ -237,5 +237,5 @@ def test_a_standstill_spoils_the_periods_from_its_start_on(tmp_path):
     path = tmp_path / "hang.yaml"
     path.write_text(json.dumps(scenario), encoding="utf-8")
     verdicts = summarise(lab.run(path)).objectives
-    assert [each.verdict for each in verdicts] == ["met", "no verdict", "missed", "no verdict"]
-    assert "stood still from 30" in verdicts[1].undecided
+    assert [each.verdict for each in verdicts] == ["met", "undecided", "missed", "undecided"]
+    assert "stopped finishing at 30" in verdicts[1].undecided

@@ -133,7 +133,7 @@ def test_waits_that_were_not_recorded_are_not_guessed():
     cpu = ProcessorSharing(sim, "cpu", service_time=0.3)
     Workload(sim, "web", constant_rate(2), cpu.request)
     sim.add_objectives(at_least={"cpu.started_within_1s": 0.5})
-    assert [each.verdict for each in objectives(lab.run(sim, until=5))] == ["no verdict"]
+    assert [each.verdict for each in objectives(lab.run(sim, until=5))] == ["undecided"]
 
 
 def test_a_wait_gets_no_verdict_if_most_callers_gave_up():
@@ -142,7 +142,7 @@ def test_a_wait_gets_no_verdict_if_most_callers_gave_up():
     Workload(sim, "web", constant_rate(10), db.request)
     sim.add_objectives(at_most={"db.mean_wait": 1}, at_least={"db.started_within_1s": 0.5})
     verdicts = objectives(lab.run(sim, until=10))
-    assert [each.verdict for each in verdicts] == ["no verdict", "missed"]
+    assert [each.verdict for each in verdicts] == ["undecided", "missed"]
 
 
 def test_an_application_has_objectives():
@@ -232,10 +232,10 @@ def test_no_objective_on_a_queue_is_met_once_its_consumer_is_dead():
     inject(sim, Consumer(sim, "worker", jobs, lambda message: sim.sleep(0.1)), Crash(start=70))
     Workload(sim, "web", constant_rate(1), lambda: jobs.publish("job"))
     sim.add_objectives(at_most={"jobs.max_wait": 1, "jobs.utilisation": 0.9})
-    assert [each.verdict for each in objectives(lab.run(sim, until=100))] == ["no verdict"] * 2
+    assert [each.verdict for each in objectives(lab.run(sim, until=100))] == ["undecided"] * 2
 
 
-@pytest.mark.parametrize(("limit", "verdict"), [(5, "missed"), (6.5, "no verdict"), (7, "met")])
+@pytest.mark.parametrize(("limit", "verdict"), [(5, "missed"), (6.5, "undecided"), (7, "met")])
 def test_a_wait_that_has_not_ended_can_deny_a_verdict(limit, verdict):
     run = call_centre(until=13.9, declared={"at_most": {"agents.max_wait": limit}})
     assert objectives(run)[0].verdict == verdict

@@ -45,7 +45,7 @@ def test_journeys_are_the_declared_entities(metric):
 
 
 @pytest.mark.filterwarnings("ignore::foundation_lab.errors.ModelDefect")
-@pytest.mark.parametrize(("floods", "verdict"), [(False, "met"), (True, "no verdict")])
+@pytest.mark.parametrize(("floods", "verdict"), [(False, "met"), (True, "undecided")])
 def test_a_count_of_processes_meets_no_limit_if_a_rule_was_violated(floods, verdict):
     with lab.record():  # it observes the processes
         run = lab.run(monitored_clinic(floods=floods), until=99)

@@ -61,7 +61,7 @@ def test_an_objective_without_a_verdict_is_listed_too():
     ("facts", "start"),
     [
         ({"defects": (Defect("violation", "Stock is negative."),)}, "An invariant"),
-        ({"defects": (Defect("bug", "A task died."),)}, "The model has a bug"),
+        ({"defects": (Defect("bug", "A task died."),)}, "The model has a defect"),
         ({"status": "failed"}, "The run ended with an error"),
         ({"status": "incomplete"}, "The recording is incomplete"),
         ({"cautions": (on_unread_records(1),)}, "Some records"),
@@ -123,7 +123,7 @@ def test_work_that_looks_stuck_bounds_the_failures():
     assert (
         rows_of(lab.overview(run), "Peaks and failures")[0]["failures"] == "1 possibly stuck (1 s)"
     )
-    assert "no failures" not in lab.overview(run).headline
+    assert "no requests failed" not in lab.overview(run).headline.lower()
 
 
 def test_peaks_are_exact_and_dated():

@@ -1,12 +1,14 @@
 """The verdict and the key figures of an overview state what its frames have."""
 
 import re
+from contextlib import suppress
 
 import polars as pl
 import pytest
 
 import foundation_lab as fl
 from foundation_lab import formats, lab
+from foundation_lab.errors import ServiceError
 from foundation_lab.reporting.findings.evidence import Evidence
 from foundation_lab.reporting.findings.opening import answer
 from tests.analytics import kinds
@@ -31,9 +33,22 @@ def stalls(seed=1, start=10, *, hangs=False):
 
 def test_peak_has_the_fault_of_its_time_and_the_level_before():
     headline = lab.overview(lab.run(stalls, until=20)).headline
-    assert (
-        headline == "`web` p99 peaked at 800 ms during `db` slowdown, up from 100 ms. No failures."
-    )
+    assert headline.startswith("`web` p99 peaked at 800 ms during `db` slowdown, up from 100 ms.")
+
+
+def test_good_news_names_the_work_that_it_is_about():
+    sim = fl.Simulation()
+    mail = fl.Backend(sim, "mail", service_time=0.1)
+    fl.inject(sim, mail, fl.Outage(), when=fl.Window(start=0, duration=5))
+
+    def notify():
+        with suppress(ServiceError):
+            yield from mail.request()
+
+    fl.Workload(sim, "web", fl.timestamps([1, 2]), notify)
+    run = lab.run(sim, until=10)
+    assert set(run.calls.filter(service="mail")["outcome"]) == {"rejected"}
+    assert lab.overview(run).headline.endswith("No requests failed.")
 
 
 def test_peak_has_no_level_before_a_fault_that_begins_with_the_run():

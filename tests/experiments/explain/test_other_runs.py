@@ -57,7 +57,7 @@ def test_a_recording_without_verdicts_is_not_said_to_keep_its_rules():
 
     explanation = lab.explain(sim.recording)
 
-    assert "no verdict of a monitor" in explanation.headline
+    assert "no result of a monitor" in explanation.headline
     assert "at the end of `lab.run`" in str(explanation)
     del sim, explanation
     with pytest.warns(DoubtfulRuntimeWarning, match="never checked"):

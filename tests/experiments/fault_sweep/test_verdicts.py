@@ -276,7 +276,7 @@ def test_closed_loop_breaks_at_the_same_duration_as_an_open_one():
     closed = swept(counter, fl.Pause(), **options)
     opened = swept(counter, fl.Pause(), overrides={"is_closed": False}, **options)
     assert answers(closed) == answers(opened) == [("db", "limit missed", 1, None)]
-    assert "freezes closed-loop users" in closed.headline
+    assert "holds up closed-loop users" in closed.headline
     assert not gate_of(closed)
 
 

@@ -37,9 +37,7 @@ def test_intervals_have_an_error_in_proportion_to_their_runs(max_runs, confidenc
         )
         assert (step["limit"], step["met"]) == (5.2, (values <= 5.2).sum())
         verdicts = {(True, True): {"met"}, (False, False): {"missed"}}
-        assert step["verdict"] in verdicts.get(
-            tuple(np.less(ends, 5.2)), {"too close", "undecided"}
-        )
+        assert step["verdict"] in verdicts.get(tuple(np.less(ends, 5.2)), {"undecided"})
 
 
 def test_errors_of_all_looks_at_a_value_add_up_to_less_than_the_allowed_one(monkeypatch):

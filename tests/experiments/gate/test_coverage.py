@@ -233,7 +233,7 @@ def test_search_does_not_reject_a_value_for_a_loss_that_may_be_chance():
 
     # With a bad seed, `admin` loses one of nine requests.
     assert search(1, "2%").value == 1
-    assert search(40, "9%").steps["verdict"].to_list() == ["too close"]
+    assert search(40, "9%").steps["verdict"].to_list() == ["undecided"]
     assert search(40, "3%").steps["verdict"].to_list() == ["missed"]
 
 
@@ -561,7 +561,7 @@ def test_backlog_of_unknown_outcome_gives_no_verdict():
         return sim
 
     verdicts, _ = gate(model, USUAL)
-    assert (bool(verdicts), verdicts.objectives[-1].verdict) == (False, "no verdict")
+    assert (bool(verdicts), verdicts.objectives[-1].verdict) == (False, "undecided")
 
 
 def test_terms_of_an_election_are_not_lost_work():
@@ -647,12 +647,12 @@ def test_retried_session_is_not_lost_but_only_events_show_that(keep):
     verdicts, _ = gate(model, USUAL)
     assert verdicts.results.summary("sessions.success")["estimate"].item() < 0.9
     assert bool(verdicts) == (keep == "events")
-    expected = ["met"] if keep == "events" else ["met", "no verdict"]
+    expected = ["met"] if keep == "events" else ["met", "undecided"]
     assert [each.verdict for each in verdicts.objectives] == expected
     with warnings.catch_warnings(action="ignore"):  # of agents that are still busy
         results = lab.sweep(model, at_least=USUAL, seeds=2, until=40, workers=0)
     assert results.objective_table()["verdict"].to_list() == expected
-    assert ("has no verdict" in verdicts.headline) == (keep == "aggregates")
+    assert ("is undecided" in verdicts.headline) == (keep == "aggregates")
 
 
 def test_sessions_of_a_scenario_are_lost_also_without_events():

@@ -72,7 +72,7 @@ def test_gate_passes_only_if_every_run_is_within_the_limits():
 @pytest.mark.parametrize(
     ("seeds", "text"),
     [
-        ([1, 8], "no verdict    1 of 2  1; no value  8"),
+        ([1, 8], "undecided    1 of 2  1; no value  8"),
         ([1, 9], "failed: 1 of 2 runs did not complete."),
         ([9], "seed 9: ZeroDivisionError: no server"),
     ],
@@ -86,7 +86,7 @@ def test_run_without_a_value_or_with_an_error_fails_the_gate(seeds, text):
 def test_latency_of_few_successes_has_no_verdict(tmp_path):
     changes = ["services.db.error_rate=0.95", "keep=aggregates"]
     verdicts = gate(shop(tmp_path), seeds=1, at_most={"mean": "1h"}, overrides=changes)
-    assert [each.verdict for each in verdicts.objectives] == ["no verdict"]
+    assert [each.verdict for each in verdicts.objectives] == ["undecided"]
 
 
 def test_gate_refuses_several_settings():
@@ -107,7 +107,7 @@ def test_runs_have_the_verdicts_of_run_whatever_the_sweep_block_says(tmp_path):
     assert p99.observations == {
         seed: (each.observed, each.observed_text, each.met, True) for seed, each in expected.items()
     }
-    assert (p50.verdict, p50.observed) == ("no verdict", "the run ended at 4 s")
+    assert (p50.verdict, p50.observed) == ("undecided", "the run ended at 4 s")
     (p99,) = gate(shop(tmp_path, more.rpartition("\n      -")[0]), seeds=1).objectives
     assert p99.observations[7].value == expected[7].observed  # exact, not from a sketch
 
@@ -250,7 +250,7 @@ def test_limit_that_no_share_can_reach_is_refused():
         gate("first_run", at_least={"success": 99})
 
 
-@pytest.mark.parametrize(("limit", "verdict"), [(5.1, "no verdict"), (7, "met")])
+@pytest.mark.parametrize(("limit", "verdict"), [(5.1, "undecided"), (7, "met")])
 def test_work_that_still_waits_counts_for_a_limit_as_for_an_objective(limit, verdict):
     def depot(seed):
         sim = Simulation(seed)

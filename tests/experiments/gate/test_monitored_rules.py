@@ -48,7 +48,7 @@ def test_a_monitor_is_enough_for_a_gate():
 def test_a_gate_with_objectives_lists_its_rules_only_if_one_is_violated():
     assert gate(limit=1).frame["objective"].n_unique() == 1
     broken = gate(limit=1, overbooks=True, rules=(ONE_GUEST, never("room.flooded")))
-    assert [each.verdict for each in broken.objectives] == ["missed", "met", "no verdict"]
+    assert [each.verdict for each in broken.objectives] == ["missed", "met", "undecided"]
     assert "1 of 2 rules" in str(broken)
 
 

@@ -68,7 +68,7 @@ def test_saved_sweep_keeps_its_bounds(results, tmp_path):
 
 @pytest.mark.parametrize(
     ("limit", "verdict"),
-    [({"p99": 15}, "missed"), ({"p99": 100}, "no verdict"), ({"error_rate": 0.9}, "met")],
+    [({"p99": 15}, "missed"), ({"p99": 100}, "undecided"), ({"error_rate": 0.9}, "met")],
 )
 def test_limit_has_a_verdict_only_outside_the_bounds(shop, limit, verdict):
     gate = lab.gate(shop, seeds=2, at_most=limit, **HERE)

@@ -20,7 +20,7 @@ def stored(tmp_path_factory):
 
 def test_sweep_keeps_its_observations_but_has_no_verdict_on_a_guess(stored):
     results = lab.load(stored / "sweep")
-    assert results.objective_table()["verdict"].to_list() == ["no verdict"] * 3
+    assert results.objective_table()["verdict"].to_list() == ["undecided"] * 3
     assert results.summary("journeys.p90", "patient.p90")["estimate"].count() == 0
     assert results.summary("beds.mean_wait")["estimate"][0] == pytest.approx(0.0318, abs=1e-4)
 

@@ -212,7 +212,7 @@ def test_long_journeys_without_a_backlog_get_a_verdict(shop):
 
 
 @pytest.mark.parametrize("metric", ["patient.p95", "patient.mean", "patient.p999"])
-@pytest.mark.parametrize(("doctors", "verdict"), [(1, "no verdict"), (2, "no verdict"), (4, "met")])
+@pytest.mark.parametrize(("doctors", "verdict"), [(1, "undecided"), (2, "undecided"), (4, "met")])
 def test_limit_does_not_pass_on_the_few_entities_that_were_served(metric, doctors, verdict):
     options = {"seeds": 2, "overrides": {"doctors": doctors}} | HERE
     verdicts = lab.gate(clinic, at_most={metric: 1000}, **options)
@@ -290,7 +290,7 @@ def test_objectives_of_a_scenario_limit_journeys(shop):
     assert verdicts[1].observed_text == "500 ms"
     assert sweep(model, seeds=1).runs[0].finished[0].verdicts == verdicts
     of_totals = sweep(model, seeds=1, keep="aggregates").runs[0].finished[0].verdicts
-    assert [each.verdict for each in of_totals] == ["met", *["no verdict"] * 3]
+    assert [each.verdict for each in of_totals] == ["met", *["undecided"] * 3]
 
 
 def test_objective_on_journeys_alone_makes_a_sweep_keep_events(shop):

@@ -111,8 +111,8 @@ def test_find_keeps_the_limit_and_is_mostly_exact_between_close_values():
 def test_find_reports_a_value_at_the_limit_as_too_close():
     found = find(lambda seed, n: n + (-1) ** seed, "n", range(9), "value", at_least=4)
     assert (found.value, found.too_close) == (5, [4])
-    assert found.steps.filter(value=4)["verdict"].item() == "too close"
-    assert any("too close to call" in caution.lower() for caution in found.cautions)
+    assert found.steps.filter(value=4)["verdict"].item() == "undecided"
+    assert any("undecided" in caution.lower() for caution in found.cautions)
 
 
 @pytest.mark.parametrize("limit", [-1, 0, 1, 500, 999])

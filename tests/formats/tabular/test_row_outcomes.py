@@ -81,9 +81,7 @@ def test_measured_error_is_no_failure(log, status):
     for source in (log(*rows), frame, frame.cast({"error": pl.String})):
         recording = formats.read(source).with_objectives(at_least={"success_within_1s": "99%"})
         assert recording.requests["outcome"].to_list() == ["ok" if status else None] * 3
-        assert recording.frame("objectives")["verdict"].item() == (
-            "met" if status else "no verdict"
-        )
+        assert recording.frame("objectives")["verdict"].item() == ("met" if status else "undecided")
     assert set(formats.read_calls(frame, error="error").requests["error"]) == {
         "0.25",
         "-1.5",

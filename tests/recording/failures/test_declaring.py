@@ -76,7 +76,7 @@ def test_objectives_and_periods_may_come_first():
         simulated().with_objectives(at_most=limits),
     )
     verdicts = [each.frame("objectives")["verdict"][0] for each in every]
-    assert verdicts == ["no verdict", "missed", "missed"]
+    assert verdicts == ["undecided", "missed", "missed"]
     assert rate(run.between(2.9, 4.9).with_failures(STATUS >= 500)) == 0.5
 
 

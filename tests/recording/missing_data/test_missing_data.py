@@ -130,7 +130,7 @@ def test_a_comparison_reports_no_new_verdict_for_an_interrupted_run():
     for pair in (whole, interrupted), (interrupted, whole):
         comparison = lab.compare(*pair)
         assert not comparison._objectives.flips
-        assert {*comparison.objective_table()["verdict"]} == {"no verdict", "missed"}
+        assert {*comparison.objective_table()["verdict"]} == {"undecided", "missed"}
 
 
 def test_the_impact_on_an_interrupted_run_is_that_of_its_faults_so_far():
@@ -258,7 +258,7 @@ def test_only_lines_that_begin_like_a_record_are_missing_data(name, lines, recor
 )
 def test_no_verdict_if_dropped_iterations_could_change_it(load, limits, is_open, tmp_path):
     run = written(tmp_path, "k6.csv", k6_lines(**load))
-    assert verdicts_on(run, **limits) == {"no verdict" if is_open else "met"}
+    assert verdicts_on(run, **limits) == {"undecided" if is_open else "met"}
 
 
 def verdicts_on(run, **limits):
@@ -283,10 +283,10 @@ def log_with_gaps(folder, **options):
     ("limits", "verdict"),
     [
         ({"at_most": {"error_rate": 0.039}}, "missed"),
-        ({"at_most": {"error_rate": 0.059}}, "no verdict"),
+        ({"at_most": {"error_rate": 0.059}}, "undecided"),
         ({"at_most": {"error_rate": 0.06, "p95": 0.03, "failed": 12}}, "met"),
-        ({"at_most": {"p99": 0.03, "mean": 0.03, "failed": 11, "count": 199}}, "no verdict"),
-        ({"at_least": {"success_within_1s": 0.95, "count": 200}}, "no verdict"),
+        ({"at_most": {"p99": 0.03, "mean": 0.03, "failed": 11, "count": 199}}, "undecided"),
+        ({"at_least": {"success_within_1s": 0.95, "count": 200}}, "undecided"),
         ({"at_least": {"success_within_1s": 0.94, "count": 196, "throughput": 0.9}}, "met"),
     ],
 )
@@ -296,7 +296,7 @@ def test_a_limit_must_hold_whatever_the_unread_records_contain(limits, verdict, 
 
 def test_any_period_may_contain_all_unread_records(tmp_path):
     run = log_with_gaps(tmp_path).with_objectives(at_most={"error_rate": 0.1}, start=10, until=20)
-    assert run.objective_table()["verdict"].to_list() == ["no verdict"]
+    assert run.objective_table()["verdict"].to_list() == ["undecided"]
 
 
 def test_unread_records_can_be_accepted(tmp_path):
@@ -308,7 +308,7 @@ def test_unread_records_can_be_accepted(tmp_path):
 def test_unread_records_count_in_a_recording_that_stored_only_their_caution(tmp_path):
     run = log_with_gaps(tmp_path)
     run.facts = replace(run.facts, _unread_records=0)
-    assert verdicts_on(run, at_most={"failed": 11}) == {"no verdict"}
+    assert verdicts_on(run, at_most={"failed": 11}) == {"undecided"}
     assert verdicts_on(run, at_most={"failed": 12}) == {"met"}
 
 
@@ -332,16 +332,16 @@ def test_a_row_of_units_is_not_missing(units, tmp_path):
 def test_a_row_with_a_word_for_its_time_is_missing_unless_it_is_a_footer(time, tmp_path):
     header, *rows = GOOD["a.csv"]
     among_rows = written(tmp_path, "a.csv", [header, *rows[:9], f"{time},/a,900", *rows[9:]])
-    assert verdicts_on(among_rows, at_most={"max": 0.03}) == {"no verdict"}
+    assert verdicts_on(among_rows, at_most={"max": 0.03}) == {"undecided"}
     with_footer = written(tmp_path, "b.csv", [header, *rows, "Total,all,800", "Mean,all,20"])
     assert verdicts_on(with_footer, at_most={"max": 0.03}) == {"met"}
 
 
 def test_a_run_without_its_end_meets_no_limit(tmp_path):
-    assert partial_run("interrupted", tmp_path).objective_table()["verdict"].item() == "no verdict"
-    assert verdicts_on(partial_run("checkpoint", tmp_path), at_most={"p50": 1}) == {"no verdict"}
+    assert partial_run("interrupted", tmp_path).objective_table()["verdict"].item() == "undecided"
+    assert verdicts_on(partial_run("checkpoint", tmp_path), at_most={"p50": 1}) == {"undecided"}
     totals = lab.aggregate(shop, until=60, overrides={"ctrl_c_at": 30})
-    assert [each.verdict for each in summarise_aggregates(totals).objectives] == ["no verdict"]
+    assert [each.verdict for each in summarise_aggregates(totals).objectives] == ["undecided"]
 
 
 def test_a_gate_does_not_pass_the_part_of_a_run_before_ctrl_c():
@@ -353,14 +353,14 @@ def test_a_gate_does_not_pass_the_part_of_a_run_before_ctrl_c():
 
 def test_an_interrupted_sweep_meets_no_objective():
     results = lab.sweep(lambda seed: shop(seed, 10 * seed), seeds=2, until=20, workers=0)
-    assert results.objective_table()["verdict"].to_list() == ["no verdict"]
+    assert results.objective_table()["verdict"].to_list() == ["undecided"]
     assert any("interrupted" in each for each in results.cautions)
     assert results.summary()["met"].is_null().all()
 
 
 def test_an_interrupted_gate_meets_no_objective():
     verdicts = lab.gate(lambda seed: shop(seed, 10 * seed), seeds=2, until=20, workers=0)
-    assert [each.verdict for each in verdicts.objectives] == ["no verdict"]
+    assert [each.verdict for each in verdicts.objectives] == ["undecided"]
     assert not verdicts.frame["met"].any()
 
 
@@ -371,7 +371,7 @@ def test_spans_with_a_sign_of_failure_have_no_error_rate_until_it_is_declared():
                 span.set(status=200 if order % 4 else 503)
     limits = {"success": 0.7, "success_within_1s": 0.7, "throughput": 0.1}
     with warnings.catch_warnings(action="ignore"):
-        assert verdicts_on(runs[0], at_least=limits) == {"no verdict"}
+        assert verdicts_on(runs[0], at_least=limits) == {"undecided"}
         assert "with_failures" in lab.gate(runs[0], at_least=limits).objectives[0].observed
     assert lab.percentiles(runs[0]).frame["error_rate"].item() is None
     assert verdicts_on(runs[0].with_failures(pl.col("status") >= 500), at_least=limits) == {"met"}

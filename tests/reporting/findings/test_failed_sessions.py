@@ -167,7 +167,7 @@ def test_a_session_that_the_end_of_the_run_cuts_off_is_no_trouble():
     sim = begun_three_times(rules.offer, behaviour=rules.handle)
     sim.run(until=11.5)
     assert trouble(sim.recording) == []
-    assert opening(sim, is_trouble=False) == "`auction` p99 peaked at 1 s. No failures."
+    assert opening(sim, is_trouble=False) == "`auction` p99 peaked at 1 s. No auctions failed."
 
 
 def test_a_session_with_two_results_is_trouble():

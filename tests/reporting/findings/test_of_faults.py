@@ -106,7 +106,10 @@ def test_defects_and_a_standstill_open_the_answer_and_overdue_work_is_no_success
     run = run_of(fl.Hang(start=20))
     run.facts = replace(run.facts, defects=(Defect("bug", "A <task> died."),))
     card = answer_on(run).card
-    assert (card.headline, card.details[1]) == ("A <task> died.", "`web` requests stalled at 20 s")
+    assert (card.headline, card.details[1]) == (
+        "A <task> died.",
+        "`web` requests stopped finishing at 20 s",
+    )
     page, cell = render(run), run._repr_html_()
     assert read_table(page, "totals")[0]["error rate"] == "67.2 %"
     assert all("A &lt;task&gt; died." in each for each in (page, cell))
@@ -151,7 +154,10 @@ def test_work_that_hangs_without_faults_is_not_blamed_on_them():
 def test_a_client_that_stood_still_beside_others_is_named():
     sim = shop()
     fl.Workload(sim, "batch", fl.timestamps([1, 2]), lambda: sim.sleep(99))
-    assert "`batch` requests stalled at 1 s" in answer_on(lab.run(sim, until=10)).card.headline
+    assert (
+        "`batch` requests stopped finishing at 1 s"
+        in answer_on(lab.run(sim, until=10)).card.headline
+    )
 
 
 def packing(seed=1):

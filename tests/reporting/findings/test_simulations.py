@@ -223,7 +223,7 @@ def test_many_failing_streams_are_counted_after_the_worst_three():
 def test_requests_that_hang_are_trouble():
     found = answer_on(play([(float(n), e.request.Started("web")) for n in range(20)], until=30.0))
     assert found.is_trouble
-    assert found.card.headline == "`web` requests stalled at 0 s."
+    assert found.card.headline == "`web` requests stopped finishing at 0 s."
     assert found.card.details == ["20 of 20 `web` requests never finished"]
 
 
@@ -282,7 +282,7 @@ def test_own_spans_that_never_end_are_trouble():
     sim.run(until=30)
     stall, stuck = problems_in(sim.recording)
     assert (stall.seconds, stuck.affected, stuck.total) == (2, 1, 3)
-    assert answer_on(sim.recording).card.headline == "`shop.pack` events stalled at 2 s."
+    assert answer_on(sim.recording).card.headline == "`shop.pack` events stopped finishing at 2 s."
 
 
 def test_a_run_without_work_does_not_claim_that_it_was_repeated():

@@ -79,7 +79,7 @@ def test_stall_that_ends_after_the_run_fails_the_gate(name, keep):
     assert not result
     if build is not votes:  # those fail at once; all other work succeeds in the end
         assert (result.objectives[0].verdict, result.results.frame[metric].min()) == (
-            "no verdict",
+            "undecided",
             1,
         )
 

@@ -75,7 +75,7 @@ def test_stall_that_clears_after_the_run_has_no_failure_but_meets_no_limit(keep)
     values = {"keep": keep, "faults": [(fl.Pause(), 70, 31)]}
     verdicts = gate({"at_most": {"error_rate": 0.01, "p99": 5, "max": 99}}, **values)
     total = verdicts.results.runs[0].finished[0].total
-    assert [each.verdict for each in verdicts.objectives] == ["no verdict", "missed", "no verdict"]
+    assert [each.verdict for each in verdicts.objectives] == ["undecided", "missed", "undecided"]
     assert (total.error_rate, total.count, total.late) == (0, total.started, total.in_flight)
     assert total.standstill == pytest.approx(70, abs=3)
 
@@ -223,8 +223,8 @@ def test_standstill_of_one_client_vetoes_only_its_own_limits(keep):
         return sim
 
     verdicts = gate({"at_least": {"success": 0.99, "robots.success": 0.99}}, two_clients)
-    assert [objective.verdict for objective in verdicts.objectives] == ["met", "no verdict"]
-    assert "`robots` requests stalled" in verdicts.results.cautions[0]
+    assert [objective.verdict for objective in verdicts.objectives] == ["met", "undecided"]
+    assert "`robots` requests stopped finishing" in verdicts.results.cautions[0]
 
 
 @KEEP

@@ -139,8 +139,8 @@ def gate(model, limits, **values):
 def test_gate_has_no_verdict_if_unknown_work_may_break_the_limit_on_lost_work(keep):
     verdicts = gate(shop, {"error_rate": "1%"}, keep=keep)
     assert not verdicts
-    assert [each.verdict for each in verdicts.objectives] == ["met", "no verdict"]
-    assert verdicts.conclusion.startswith("has no verdict")
+    assert [each.verdict for each in verdicts.objectives] == ["met", "undecided"]
+    assert verdicts.conclusion.startswith("is undecided")
     assert "`open`" in verdicts.cautions[0]
 
 
@@ -179,7 +179,7 @@ def test_lost_delayed_messages_keep_a_gate_from_passing(has_export):
     verdicts = gate(
         lambda seed: undrainable(mail(seed, has_export=has_export)), {"error_rate": "1%"}
     )
-    assert (bool(verdicts), verdicts.objectives[-1].verdict) == (False, "no verdict")
+    assert (bool(verdicts), verdicts.objectives[-1].verdict) == (False, "undecided")
     assert "repeatable" in verdicts.cautions[0]
 
 
@@ -209,7 +209,7 @@ def test_long_jobs_of_which_none_has_ended_do_not_fail_a_gate():
         fl.Workload(sim, "backups", fl.timestamps([10, 20]), lambda: sim.sleep(END))
         return sim
 
-    assert gate(model, {"error_rate": "1%"}).conclusion.startswith("has no verdict")
+    assert gate(model, {"error_rate": "1%"}).conclusion.startswith("is undecided")
 
 
 # -- Failed tasks ----------------------------------------------------------------------------------
@@ -292,7 +292,7 @@ def slow_calls(seed=1):
     ("limits", "verdict", "breaks_at"),
     [
         ({"p50": 3}, "tolerated", None),
-        ({"p99": 30}, "no verdict", None),
+        ({"p99": 30}, "undecided", None),
         ({"p99": 8}, "limit missed", 10),
     ],
 )

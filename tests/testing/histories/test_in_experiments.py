@@ -97,7 +97,7 @@ def test_an_undecided_check_passes_nothing_and_is_no_violation() -> None:
     assert [defect.kind for defect in wrong.facts.defects] == ["violation"]
     assert not gate
     assert "violated" not in f"{gate}{swept}{lab.overview(undecided)}{lab.explain(undecided)}"
-    assert "bug" not in f"{gate}{lab.overview(undecided)}{lab.explain(undecided)}"
+    assert "defect" not in f"{gate}{lab.overview(undecided)}{lab.explain(undecided)}"
 
 
 def test_a_history_that_no_client_uses_is_vacuous() -> None:

@@ -115,7 +115,7 @@ def test_a_warning_has_its_command_and_no_filter_makes_it_an_error(pytester):
     result = run(pytester, HASTY, tests, options=["--lab-search=20", LENIENT, "-W", "error"])
 
     result.assert_outcomes(passed=1, warnings=1)
-    result.stdout.fnmatch_lines(["1 test searched in *: 0 with a finding, 1 with a warning*"])
+    result.stdout.fnmatch_lines(["1 test searched in *: 0 with a failure, 1 with a warning*"])
     replay = re.search(r"warning: fails only.*(--lab-replay=\S+)", result.stdout.str())[1]
     run(pytester, HASTY, tests, options=[replay]).assert_outcomes(failed=1)
 

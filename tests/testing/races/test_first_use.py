@@ -76,7 +76,7 @@ def test_it():
     result = run(pytester, RATES, tests, options=["--lab-search=4"], is_mended=True)
 
     result.assert_outcomes(passed=1)
-    result.stdout.fnmatch_lines(["1 test searched in 6 runs: 0 with a finding"])
+    result.stdout.fnmatch_lines(["1 test searched in 6 runs: 0 with a failure"])
     result.stdout.no_fnmatch_line("*not fully searched*")
     forks = set(map(int, (pytester.path / "log").read_text().split())) - {os.getpid(), os.getppid()}
     assert len(forks) == 4  # the snapshot, its plain run, and two disturbed ones
@@ -244,5 +244,5 @@ def test_it():
     result = run(pytester, RATES, tests, options=["--lab-search=4"])
 
     result.assert_outcomes(passed=1)
-    result.stdout.fnmatch_lines(["1 test searched in 4 runs: 0 with a finding"])
+    result.stdout.fnmatch_lines(["1 test searched in 4 runs: 0 with a failure"])
     result.stdout.no_fnmatch_line("*not fully searched*")

@@ -200,7 +200,7 @@ def test_the_search_works_with_xdist_and_coverage(pytester):
 
     result.assert_outcomes(failed=1)
     result.stdout.fnmatch_lines([">*is held*"])
-    result.stdout.fnmatch_lines(["1 test searched in * 1 with a finding"])
+    result.stdout.fnmatch_lines(["1 test searched in * 1 with a failure"])
     result.stdout.fnmatch_lines(["test_it.py * 100%"])
 
 

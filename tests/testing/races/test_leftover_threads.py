@@ -83,7 +83,7 @@ def test_a_thread_that_is_not_stopped_ends_with_its_run(pytester, call, fixtures
     result = search(pytester, call, fixtures)
 
     result.assert_outcomes(passed=1)
-    result.stdout.fnmatch_lines(["1 test searched in * runs: 0 with a finding*"])
+    result.stdout.fnmatch_lines(["1 test searched in * runs: 0 with a failure*"])
     result.stdout.no_fnmatch_line("*state is leaking*")
     assert not (pytester.path / "waited for").exists()
 

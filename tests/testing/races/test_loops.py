@@ -34,7 +34,7 @@ def test_the_mended_pool_passes_although_its_overall_limit_expires(pytester):
     result = run(pytester, POOL, RUN_POOL, options=["--lab-search=50"], is_mended=True)
 
     result.assert_outcomes(passed=1)
-    result.stdout.fnmatch_lines(["1 test searched in 50 runs: 0 with a finding"])
+    result.stdout.fnmatch_lines(["1 test searched in 50 runs: 0 with a failure"])
 
 
 @pytest.mark.parametrize(
@@ -120,7 +120,7 @@ def test_it():
     result = run(pytester, tests)
 
     result.assert_outcomes(passed=1)
-    result.stdout.fnmatch_lines(["1 test searched in * runs: 0 with a finding, 1 *exhaustively"])
+    result.stdout.fnmatch_lines(["1 test searched in * runs: 0 with a failure, 1 *exhaustively"])
 
 
 @pytest.mark.usefixtures("without_forks")

@@ -38,7 +38,7 @@ def test_the_stock_with_a_lock_passes(pytester):
     result = run(pytester, STOCK, RUN_STOCK, options=["--lab-search=30"], is_mended=True)
 
     result.assert_outcomes(passed=1)
-    result.stdout.fnmatch_lines(["1 test searched in 30 runs: 0 with a finding"])
+    result.stdout.fnmatch_lines(["1 test searched in 30 runs: 0 with a failure"])
 
 
 def test_a_find_is_replayed_in_another_process_with_other_hashes(pytester, monkeypatch):

@@ -55,7 +55,7 @@ def unfinished_failures(scene, late, stuck, total, noun):
     total.equals(tally.failures + (stuck.value if stuck else 0))
 
 
-@reads("[the ]{work} stood still from {since:time}")
+@reads("[the ]{work} stopped finishing at {since:time}")
 def standstill(scene, since):
     tally = scene.tally
     last_end = tally["end"][~tally["open"]].max(initial=0)

@@ -147,7 +147,7 @@ class PooledFindings(NamedTuple):
 
     Attributes:
         subjects: Every subject that was examined.
-        entries: Significant anomalies followed by inconclusive ones, largest first.
+        entries: Significant anomalies followed by undecided ones, largest first.
         dismissed: Large changes that ordinary queueing can explain, or that too few seeds show.
         failing: Subjects with a high error rate outside anomalies, highest first.
         stuck: Subjects with stuck work outside anomalies.

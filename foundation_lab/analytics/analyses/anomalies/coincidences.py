@@ -27,7 +27,7 @@ Faults at random times have this effect. With heavy tails, a third of healthy ru
 """
 
 SOME: Final = 1 / 3
-"""If this fraction of seeds has large findings at different times, the result is inconclusive."""
+"""If this fraction of seeds has large findings at different times, the result is undecided."""
 
 _CHANCE: Final = 0.05
 """The accepted probability that findings at random times coincide somewhere in a run."""

@@ -79,7 +79,7 @@ _BRIEF_DIP: Final = 0.5
 """Two slow periods are merged if the gap between them is shorter than this fraction of both."""
 
 _LEAST_SCORE: Final = 4
-"""The minimum z-score for an inconclusive rise, assuming independent values."""
+"""The minimum z-score for an undecided rise, assuming independent values."""
 
 _IN_WINDOW: Final = 20
 _MOST_WINDOWS: Final = 60

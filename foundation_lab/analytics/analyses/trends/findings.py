@@ -47,7 +47,7 @@ if TYPE_CHECKING:
 
 
 _SUSPECT: Final = 0.4
-"""The corrected p-value below which a large, lasting change is reported as inconclusive."""
+"""The corrected p-value below which a large, lasting change is reported as undecided."""
 
 _FALSE_ALARMS: Final = 0.02
 """An upper bound on the fraction of healthy seeds that individually show a clear change."""

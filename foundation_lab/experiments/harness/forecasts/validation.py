@@ -147,7 +147,7 @@ class Checked(Result):
     def headline(self) -> str:
         """A short summary of the verdict on the model."""
         if not self._is_complete:
-            return f"There is no verdict. {self.results.shortfall or 'The runs were interrupted.'}"
+            return f"Undecided. {self.results.shortfall or 'The runs were interrupted.'}"
         verdicts = set(self.frame["verdict"])
         if self.is_wrong:
             wrong = [self._cases(each) for each in (TOO_GOOD, TOO_BAD) if each in verdicts]

@@ -147,7 +147,7 @@ def _flaw(runs: SettingRuns, metric: RunMetric, usable_seeds: set[int]) -> str |
             reasons.append(objection)
         elif not metric.whose and has_stalled(outcome):
             # Totals improve when the slowest stream drops out of them.
-            reasons.append("some of its work stalled")
+            reasons.append("some of its work stopped finishing")
         elif isinstance(figure := metric.figure(outcome), OpenFigure):
             reasons.append(f"unfinished work gives only a range, {metric.text(figure)}")
         elif figure is None:
@@ -170,7 +170,7 @@ def _miss(results: Results, runs: SettingRuns, limits: Sequence[Limit]) -> str |
         if not limit.allows(estimate):
             return f"it misses the limit {limit.text(metric)}, with {metric.text(estimate)}"
         if objection:
-            return f"the limit {limit.text(metric)} is inconclusive: {objection}"
+            return f"the limit {limit.text(metric)} is undecided: {objection}"
     of_sweep = (run for run in results._judged[runs].runs if not run.outcome.error)
     if misses := sum(not run.meets_limits for run in of_sweep):
         total = count_text(len(runs.finished), "run")

@@ -226,7 +226,7 @@ def _on_limits(ranking: Ranking) -> Iterator[str]:
                 borderline.append(place)
         if borderline:
             names = _names(ranking, borderline)
-            yield f"the limit {limit.text(metric)} is too close to call for {names}"
+            yield f"the limit {limit.text(metric)} is undecided for {names}"
     met = {
         place: [results._met(run) for run in results.runs[place].complete.values()]
         for place in ranking.candidates

@@ -36,9 +36,9 @@ _WAITERS: Final = {waiters.share: waiters for waiters in (REQUESTS, ITEMS)}
 def worst_problem(runs: Collection[Outcome]) -> str:
     """Return a headline on the first kind of `bad_news`; empty if there is none."""
     problems = {
-        "the model had a bug or violated a rule": _has_certain_defect,
+        "the model had a defect or violated a rule": _has_certain_defect,
         "a rule was undecided": _has_defect,
-        "work stalled": has_stalled,
+        "work stopped finishing": has_stalled,
         "sessions ended twice": _ended_twice,
     }
     for problem, applies in problems.items():
@@ -53,7 +53,7 @@ def bad_news(settings: Settings) -> list[str]:
     if where := _where(settings, _has_defect):
         defects = (run.defects[0] for runs in settings.values() for run in runs if run.defects)
         first = min(defects, key=lambda defect: defect.kind == UNDECIDED)
-        problem = "The model had a bug or violated a rule"
+        problem = "The model had a defect or violated a rule"
         if first.kind == UNDECIDED:
             problem = "A rule was undecided"
         sentences.append(f"{problem} {where}. {first.text}")
@@ -105,7 +105,7 @@ def on_open_work(settings: Settings) -> Iterator[str]:
         shares = _shares(by_setting, _left_open, is_grave=lambda run: run.stuck > 0)
         if shares and not has_overdue:
             yield (
-                f"{listed(shares, settings)} of the {subject} were cut off by the end of the run. "
+                f"{listed(shares, settings)} of the {subject} were still in flight at the end. "
                 "They are excluded from the success rate and latency."
             )
         elif shares:
@@ -190,7 +190,8 @@ def _on_standstills(settings: Settings) -> Iterator[str]:
         if every := [time for own in times.values() for time in own]:
             first, last = number_text(min(every)), number_text(max(every))
             where = in_runs({label: len(own) for label, own in times.items()}, settings)
-            yield f"The {subject} stalled at {first} s{' or later' * (first != last)} {where}."
+            when = f"{first} s{' or later' * (first != last)}"
+            yield f"The {subject} stopped finishing at {when} {where}."
 
 
 def _where(settings: Settings, applies: Callable[[Outcome], bool]) -> str:

@@ -179,8 +179,8 @@ def _card_of_objectives(
     """Return the table of objectives, with all that qualifies its verdicts."""
     table = results._objectives
     card = display.card_of(table)
-    inconclusive = _doubt(results, columns, list(map(code, _labels(results))))
-    if table.contested and finding == inconclusive:  # the verdicts need no more seeds
+    undecided = _doubt(results, columns, list(map(code, _labels(results))))
+    if table.contested and finding == undecided:  # the verdicts need no more seeds
         finding = ""
     if len(table.targets) == 1 and finding == _changed_verdict(results, columns):
         finding = ""  # the headline says so
@@ -276,7 +276,7 @@ def _doubt(results: Results, columns: Sequence[Judged], labels: Sequence[str]) -
                 column.metric, row["difference"], column.estimates[0], results._thresholds
             ):
                 return (
-                    f"inconclusive: with {labels[place]}, {column.subject} went from "
+                    f"undecided: with {labels[place]}, {column.subject} went from "
                     f"{_value(column, 0)} to {_value(column, place)}, which may be chance"
                 )
     return ""

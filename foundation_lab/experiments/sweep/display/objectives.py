@@ -116,7 +116,7 @@ def on_close_calls(results: Results) -> list[str]:
     if not close:
         return []
     doubt = (
-        f"too close to the limit to be sure: {joined(list(close))}. These runs kept only "
+        f"very close to the limit: {joined(list(close))}. These runs kept only "
         f"aggregates, whose percentiles are accurate to {100 * _SKETCH_ERROR:g} %"
     )
     return [Note(doubt, "keep events for exact values")]

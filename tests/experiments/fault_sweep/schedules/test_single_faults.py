@@ -201,7 +201,7 @@ def test_undecided_history_does_not_pass_and_is_no_finding(schedules):
     if schedules:
         assert found.frame.is_empty()
     else:
-        assert found.frame["verdict"].item() == "no verdict"
+        assert found.frame["verdict"].item() == "undecided"
 
 
 # -- What is shown ---------------------------------------------------------------------------------

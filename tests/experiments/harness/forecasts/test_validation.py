@@ -113,7 +113,7 @@ def test_runs_that_fail_give_no_verdict():
     period = {"web": PeriodFigures(5, 500, {"p50": 1, "p95": 1, "success": 1})}
     checked = Checked(results, period, period, {})
     assert not checked
-    assert "There is no verdict" in checked.headline
+    assert "Undecided" in checked.headline
     assert "ZeroDivisionError" in checked.headline
 
 

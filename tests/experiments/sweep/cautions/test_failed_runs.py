@@ -75,7 +75,7 @@ def test_overdue_work_fails_and_work_that_the_end_cuts_off_does_not(model, plura
     assert (sound, dead) == (1, 0)
     assert stuck == pytest.approx(0.2)
     standstill, caution, *_ = results.cautions
-    assert standstill == f"The {plural} stalled at 1 s in 2 of 2 runs (hang=10)."
+    assert standstill == f"The {plural} stopped finishing at 1 s in 2 of 2 runs (hang=10)."
     assert caution.startswith(f"80 % (hang=8), 100 % (hang=10) of the {plural} never finished.")
 
 
@@ -228,12 +228,12 @@ def test_warm_up_hides_no_work_that_hangs_and_the_gate_names_its_client():
 def test_low_latency_before_a_standstill_is_not_better():
     results = lab.sweep(users, {"hang_from": [FOREVER, 10]}, until=40, seeds=3, workers=0)
     view = results.view()
-    assert results.headline == "Work stalled in 3 of 6 runs."
-    assert "stalled at 10" in str(view)
+    assert results.headline == "Work stopped finishing in 3 of 6 runs."
+    assert "stopped finishing at 10" in str(view)
     assert "better" not in str(results)
 
 
-@pytest.mark.parametrize(("overdue", "words"), [(0, "were cut off"), (1, "never finished")])
+@pytest.mark.parametrize(("overdue", "words"), [(0, "were still in flight"), (1, "never finished")])
 def test_open_work_is_only_cut_off_unless_some_is_overdue(overdue, words):
     web = made_up.client(ok=300, in_flight=100, stuck=overdue)
     (sentence,) = on_open_work({"baseline": [Outcome(clients=(web,))]})

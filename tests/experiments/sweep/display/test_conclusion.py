@@ -37,7 +37,7 @@ VARIANTS = [{"variant": name, "a": a} for name, a in ((None, 1), ("x", 2), ("y",
 HEADLINES = {
     "Success rate was 90 % and p99 latency was 500 ms.": over_n(served(0.9)),
     "`cost` was 3.": over_n(served(cost=3)),
-    "Inconclusive: with `n=2`, `cost` went from 9 to 11.8, which may be chance.": costs(
+    "Undecided: with `n=2`, `cost` went from 9 to 11.8, which may be chance.": costs(
         [9] * 4, [10, 11, 12, 14], [8, 10, 8, 10]
     ),
     "No setting differs clearly from `n=1`, where `cost` was 90.": costs(

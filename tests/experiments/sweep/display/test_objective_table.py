@@ -148,14 +148,14 @@ def test_two_limits_show_the_value_nearest_to_either():
 
 
 def test_errors_and_inconclusive_runs_are_not_met_and_not_missed():
-    stalled = judged(p99(None, undecided="requests stood still"))
+    stalled = judged(p99(None, undecided="requests stopped finishing"))
     good, bad = judged(p99(0.5)), judged(p99(2))
     results = over_n([good, FAILED], [stalled, stalled], [FAILED, FAILED], [stalled, bad])
     columns = "worst", "runs", "runs_met", "runs_inconclusive", "verdict"
     assert results.objective_table().select(columns).rows() == [
-        (0.5, 2, 1, 1, "no verdict"),
-        (None, 2, 0, 2, "no verdict"),
-        (None, 2, 0, 2, "no verdict"),
+        (0.5, 2, 1, 1, "undecided"),
+        (None, 2, 0, 2, "undecided"),
+        (None, 2, 0, 2, "undecided"),
         (2, 2, 0, 1, "missed"),
     ]
     assert [row[1] for row in cells(results)] == [
@@ -164,7 +164,7 @@ def test_errors_and_inconclusive_runs_are_not_met_and_not_missed():
         "?",
         "✗ 2 s (1 of 2 runs)",
     ]
-    (reason,) = (line for line in results._card.findings if "stood still" in line)
+    (reason,) = (line for line in results._card.findings if "stopped finishing" in line)
     assert "n=2" in reason
     assert "incomplete" in results.headline
 

@@ -370,4 +370,4 @@ def test_a_worker_of_xdist_reports_the_tests_that_have_waited(pytester):
     result = run(pytester, POOL, tests, options=options, inside=False)
 
     result.assert_outcomes(failed=1, passed=1)
-    result.stdout.fnmatch_lines(["* runs  test_it.py::test_it (a finding)"])
+    result.stdout.fnmatch_lines(["* runs  test_it.py::test_it (a failure)"])
