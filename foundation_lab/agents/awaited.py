@@ -14,14 +14,14 @@ if TYPE_CHECKING:
     from collections.abc import Generator
 
     from foundation_lab.simulation.engine import Simulation
-    from foundation_lab.simulation.kernel.waiting import Wait
+    from foundation_lab.simulation.kernel.waiting import DescribedWait
 
 
 class Awaited(Ongoing):
     """Something that agents do, and for whose result any number of others can wait."""
 
     sim: Simulation
-    _waits: dict[Wait, None] | None = None  # most sessions never have any
+    _waits: dict[DescribedWait, None] | None = None  # most sessions never have any
 
     @converts_arguments
     def wait(self, timeout: PositiveSeconds | None = None) -> Generator[Any, Any, Any]:

@@ -39,7 +39,7 @@ if TYPE_CHECKING:
     from foundation_lab.agents.coordinator import Coordinator
     from foundation_lab.agents.protocols.protocol import CoordinationProtocol
     from foundation_lab.simulation.kernel.process import Process
-    from foundation_lab.simulation.kernel.waiting import Wait
+    from foundation_lab.simulation.kernel.waiting import DescribedWait
 
 
 class Departure(msgspec.Struct, frozen=True):
@@ -127,7 +127,7 @@ class Session(Awaited):
         self._engaged: dict[str, Agent] = {}
         self._inbox: deque[Message | Departure] = deque()
         self._answered: set[str] = set()
-        self._arrival: Wait | None = None
+        self._arrival: DescribedWait | None = None
         self._started = 0.0
         self._given_result: object = None
         self._failure: BaseException | None = None

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
     from foundation_lab.agents.agent import Agent
     from foundation_lab.simulation.engine import Simulation
-    from foundation_lab.simulation.kernel.waiting import Wait
+    from foundation_lab.simulation.kernel.waiting import DescribedWait
 
 
 class Turn:
@@ -27,7 +27,7 @@ class Turn:
         self._sim = sim
         self._session_id = session_id
         self._agents = agents
-        self._change: Wait | None = None
+        self._change: DescribedWait | None = None
         for agent in agents:
             if agent.turns is None:
                 agent.turns = OrderedDict()

@@ -14,7 +14,7 @@ from foundation_lab.agents.network.participant import give
 from foundation_lab.distributions.distribution import as_distribution
 from foundation_lab.errors import UnknownName
 from foundation_lab.simulation.calls.invocation import error_name, invoke
-from foundation_lab.simulation.kernel.waiting import Wait
+from foundation_lab.simulation.kernel.waiting import DescribedWait
 from foundation_lab.telemetry import events
 from foundation_lab.units.quantities import Seconds, converts_arguments
 
@@ -46,18 +46,18 @@ class Signal(msgspec.Struct):
     pending: list[str]
     failures: dict[str, str]
     _sim: Any
-    _processed: Wait | None
+    _processed: DescribedWait | None
 
     @property
-    def processed(self) -> Wait:
+    def processed(self) -> DescribedWait:
         """The event that all subscribers have handled the signal; ``yield`` it to wait."""
         if self._processed is not None:
             return self._processed
-        past = Wait(self._sim, f"signal {self.signal_id}")
+        past = DescribedWait(self._sim, f"signal {self.signal_id}")
         past._value, past.callbacks = self, None
         return past
 
-    def _drop_event(self, _event: Wait) -> None:
+    def _drop_event(self, _event: DescribedWait) -> None:
         self._processed = None  # its value is this signal, so the two would wait for a collection
 
 

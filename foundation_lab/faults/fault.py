@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from foundation_lab.distributions.distribution import Distribution
     from foundation_lab.simulation.engine import Simulation
     from foundation_lab.simulation.kernel.process import Process
-    from foundation_lab.simulation.kernel.waiting import Wait
+    from foundation_lab.simulation.kernel.waiting import DescribedWait
     from foundation_lab.telemetry.context import Emitter
 
 
@@ -245,7 +245,7 @@ class Injection:
         self.incarnation = 0
         self._since = sim.now
         self._sequence = -1
-        self._over: Wait | None = None
+        self._over: DescribedWait | None = None
         self._strikes = sim.telemetry.emitting(events.fault.Struck)
 
     def begin(self, cause: int | None = None) -> None:
@@ -281,7 +281,7 @@ class Injection:
         return self._since, self._sequence
 
     @property
-    def over(self) -> Wait:
+    def over(self) -> DescribedWait:
         """The event that the fault ends; only while it is active."""
         if self._over is None:
             self._over = FaultWait(self.sim, f"the end of fault {self.fault_id!r}")

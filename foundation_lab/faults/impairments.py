@@ -25,7 +25,7 @@ from foundation_lab.faults.service_faults import (
     Slowing,
 )
 from foundation_lab.simulation.kernel.process import Process, ProcessTimeout
-from foundation_lab.simulation.kernel.waiting import FaultWait, Wait
+from foundation_lab.simulation.kernel.waiting import DescribedWait, FaultWait
 from foundation_lab.units.instants import reached
 
 if TYPE_CHECKING:
@@ -277,7 +277,7 @@ class Standstill:
 
     def __init__(self, env: Environment, processes: Iterable[Process]) -> None:
         self._env = env
-        self._held: list[tuple[Process, Wait, float]] = []
+        self._held: list[tuple[Process, DescribedWait, float]] = []
         ends = _scheduled_ends(env)
         for process in processes:
             end = ends.get(process)

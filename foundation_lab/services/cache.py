@@ -14,7 +14,7 @@ from foundation_lab.services.service import Service
 from foundation_lab.simulation.calls.invocation import error_name, invoke
 from foundation_lab.simulation.kernel.process import Process
 from foundation_lab.simulation.kernel.service_calls import relay
-from foundation_lab.simulation.kernel.waiting import Wait
+from foundation_lab.simulation.kernel.waiting import DescribedWait
 from foundation_lab.simulation.open_work import stating_call
 from foundation_lab.telemetry import events
 from foundation_lab.units.instants import reached
@@ -29,7 +29,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Generator, Hashable
 
     from foundation_lab.simulation.engine import Simulation
-    from foundation_lab.simulation.node_clock import Clock, NodeClock
+    from foundation_lab.simulation.node_clock import NodeClock, ReadableClock
 
 
 _NOT_OF_THE_LOAD: Final = (simpy.Interrupt, DeadlinePassed)
@@ -130,7 +130,7 @@ class Cache(Service):
         self.negative_ttl = negative_ttl
         self.single_flight = single_flight
         self.jitter = jitter
-        self._clock: Clock = sim if clock is None else clock
+        self._clock: ReadableClock = sim if clock is None else clock
         self._entries: OrderedDict[Hashable, CacheEntry] = OrderedDict()
         self._loads: dict[Hashable, list[PendingLoad]] = {}
         self._stream = sim.stream(f"cache.{name}.jitter")
@@ -143,7 +143,7 @@ class Cache(Service):
         super().__init__(sim, name)
 
     @property
-    def clock(self) -> Clock:
+    def clock(self) -> ReadableClock:
         """The clock that the cache reads; it can be set before the first call."""
         return self._clock
 
@@ -387,7 +387,7 @@ class PendingLoad(msgspec.Struct, eq=False):
     """A load in progress: the process that loads, and the callers that wait for it, in order."""
 
     leader: Process | None  # None until the next leader resumes
-    waiters: dict[Wait, None] = {}
+    waiters: dict[DescribedWait, None] = {}
 
     def hand_over(self) -> bool:
         """Make the caller that has waited longest load the key; return whether there is one."""

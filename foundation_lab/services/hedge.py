@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from foundation_lab.simulation.calls.delegated_call import DelegatedCall
     from foundation_lab.simulation.engine import Simulation
     from foundation_lab.simulation.kernel.process import Process
-    from foundation_lab.simulation.kernel.waiting import Wait
+    from foundation_lab.simulation.kernel.waiting import DescribedWait
 
 
 class Hedge(CountingService):
@@ -214,7 +214,7 @@ class _Race:
         self.ended: deque[_End] = deque()
         self._hedge = hedge
         self._caller = hedge.sim.active_process
-        self._wake_event: Wait | None = None
+        self._wake_event: DescribedWait | None = None
 
     def start(self, fn: Callable[[], Any]) -> None:
         """Start the next attempt."""

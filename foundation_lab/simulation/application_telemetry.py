@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from foundation_lab.telemetry.metrics.metric import Metric
 
 
-class Observation:
+class RunObservers:
     """What observes the runs of a simulation: application events and the telemetry service.
 
     The service and its ticks exist after the first call of `observe`.

@@ -40,7 +40,7 @@ if TYPE_CHECKING:
     from foundation_lab.simulation.kernel.waiting import Blocked
     from foundation_lab.virtual_runtime.asyncio_loop.executor import Inline
     from foundation_lab.virtual_runtime.asyncio_loop.loop import VirtualLoop as VirtualLoop
-    from foundation_lab.virtual_runtime.clocks.clock import Clock
+    from foundation_lab.virtual_runtime.clocks.clock import VirtualClock
     from foundation_lab.virtual_runtime.real_io.poller import Poller
     from foundation_lab.virtual_runtime.tasks.handles import TimerHandle as TimerHandle
     from foundation_lab.virtual_runtime.tasks.tasks import (
@@ -72,7 +72,7 @@ class Coroutines:
     def __init__(self, sim: Simulation) -> None:
         self._sim = sim
         self.loop: VirtualLoop | None = None
-        self.clock: Clock | None = None
+        self.clock: VirtualClock | None = None
         self.executor: Inline | None = None
         self.rest_of_run: ExitStack | None = None
         self.poller: Poller | None = None

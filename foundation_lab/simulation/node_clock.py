@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from foundation_lab.simulation.engine import Simulation
 
 
-class Clock(Protocol):
+class ReadableClock(Protocol):
     """Interface of the simulation's clock and of clocks that may be wrong."""
 
     @property

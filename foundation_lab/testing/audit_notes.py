@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
     from foundation_lab.simulation.engine import Simulation
     from foundation_lab.testing.expecting.expected_event import Wanted
-    from foundation_lab.testing.vacuity.subject import Subject
+    from foundation_lab.testing.vacuity.subject import CheckedRun
 
 
 class OpenEnded(NamedTuple):
@@ -75,7 +75,7 @@ def note_open_end(check: object, sim: Simulation) -> None:
         _RUNNING[-1].open_ended.append(OpenEnded(str(check), _place(), due - sim.now))
 
 
-def note_absence(check: object, subject: Subject, wanted: Wanted) -> None:
+def note_absence(check: object, subject: CheckedRun, wanted: Wanted) -> None:
     """Note an event whose absence has let a check pass, if it is `Unseen`."""
     if not is_audited():
         return

@@ -180,9 +180,9 @@ class Events:
             if any(map(matches, catalogue)):
                 continue
             from foundation_lab.testing.vacuity.event_names import why_misspelt  # noqa: PLC0415  (heavy)
-            from foundation_lab.testing.vacuity.subject import Subject  # noqa: PLC0415  (heavy)
+            from foundation_lab.testing.vacuity.subject import CheckedRun  # noqa: PLC0415  (heavy)
 
-            if reason := why_misspelt(name, matches, Subject(self._sim), test_module):
+            if reason := why_misspelt(name, matches, CheckedRun(self._sim), test_module):
                 warn_of_vacuous_check(f"events.frame({name!r}) could only be empty: {reason}")
 
     def _only_recording(self) -> Recording:

@@ -37,10 +37,10 @@ def _problems(sim: Simulation) -> Iterator[str]:
     from foundation_lab.analytics.verdicts.single_run import verdict_on
     from foundation_lab.prose import plain
     from foundation_lab.recording.objectives.judged import was_judged
-    from foundation_lab.testing.vacuity.subject import Subject
+    from foundation_lab.testing.vacuity.subject import CheckedRun
 
     # A fixture may declare objectives for tests that only inspect the model.
-    if not (sim.run_count or sim.now or Subject(sim).custom_events):
+    if not (sim.run_count or sim.now or CheckedRun(sim).custom_events):
         return
     run = sim.recording
     if was_judged(run):  # the test may well assert that the gate fails

@@ -25,7 +25,7 @@ from foundation_lab.testing.clocks.timer_thread import TimerThread
 from foundation_lab.testing.clocks.wall_clock import (
     GRACE,
     SPARED,
-    Watch,
+    RealTimeWatch,
     below_engine,
     describe_stack,
     waiting_tasks,
@@ -233,7 +233,7 @@ class Watchdog:
                 part.is_blocked = True
             most = LONG * self._limit
         # The thread makes progress, or a wait enforces this limit itself.
-        if part.has_yielded or Watch.running:
+        if part.has_yielded or RealTimeWatch.running:
             most = LONG * self._limit
         if not part.verdict and now - part.began >= most + REPORT * self._strict:
             part.verdict = f"timed out after {most:g} s of real time"

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
     from foundation_lab.simulation.engine import Simulation
     from foundation_lab.simulation.kernel.timer import Timer
-    from foundation_lab.simulation.kernel.waiting import Wait
+    from foundation_lab.simulation.kernel.waiting import DescribedWait
     from foundation_lab.workloads.arrivals import Arrivals
     from foundation_lab.workloads.attributes import Attributes
 
@@ -108,7 +108,7 @@ class Workload(Sender):
         self._next_id = sim.request_ids(name)
         self._pace: Pace | None = None
         self._begun = False
-        self._turn: Wait | None = None
+        self._turn: DescribedWait | None = None
         self._timer: Timer | None = None
         self._time = 0.0
         self._connections: list[Slots] = []
@@ -213,7 +213,7 @@ class Workload(Sender):
         yield self._turn
         self._turn = self._timer = None
 
-    def _set_timer(self, pace: Pace, turn: Wait) -> None:
+    def _set_timer(self, pace: Pace, turn: DescribedWait) -> None:
         if self._timer is not None:
             self._timer.cancel()
             self._timer = None

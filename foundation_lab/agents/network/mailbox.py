@@ -14,7 +14,7 @@ from foundation_lab.simulation.arguments import length
 from foundation_lab.simulation.calls.invocation import error_name
 from foundation_lab.simulation.kernel.events import Event
 from foundation_lab.simulation.kernel.timer import Timer
-from foundation_lab.simulation.kernel.waiting import Wait, trigger
+from foundation_lab.simulation.kernel.waiting import DescribedWait, trigger
 from foundation_lab.simulation.kill_owned import terminate
 from foundation_lab.telemetry import events
 from foundation_lab.units.quantities import Seconds
@@ -333,7 +333,7 @@ def _is_task(emitter: Any) -> bool:
     return hasattr(emitter, "loop")
 
 
-class _Arrival(Wait):
+class _Arrival(DescribedWait):
     """The wait for a message; its description names the last one that was dropped."""
 
     def __init__(self, mailbox: Mailbox) -> None:

@@ -32,7 +32,7 @@ if TYPE_CHECKING:
     from types import FrameType
 
     from foundation_lab.lab.application.run import ApplicationRun
-    from foundation_lab.simulation.simpy_recording.run import Run
+    from foundation_lab.simulation.simpy_recording.run import RecordedRun
 
 INTERVAL: Final = 1.0
 """Real seconds between the end of one checkpoint and the start of the next."""
@@ -80,7 +80,7 @@ class Autosave:
     def __exit__(self, *_: object) -> None:
         self._cleanup.close()
 
-    def add_model(self, run: Run) -> None:
+    def add_model(self, run: RecordedRun) -> None:
         """Save a model too. Call this from the model's thread."""
         self._is_within_a_model |= run.sim is self._application.timekeeper
         self._models.append(model := ModelSnapshots(run))

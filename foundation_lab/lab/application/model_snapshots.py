@@ -18,7 +18,7 @@ from foundation_lab.virtual_runtime.patching.originals import CLOCKS, running_th
 if TYPE_CHECKING:
     from types import FrameType
 
-    from foundation_lab.simulation.simpy_recording.run import Run
+    from foundation_lab.simulation.simpy_recording.run import RecordedRun
 
 SPACING: Final = 10
 """Unrequested snapshots are this many times their duration apart, so they cost at most 10%."""
@@ -40,7 +40,7 @@ class ModelSnapshots:
         is_requested: Any thread may set this to get a snapshot after the next step.
     """
 
-    def __init__(self, run: Run) -> None:
+    def __init__(self, run: RecordedRun) -> None:
         self._latest: Recording | None = None
         self.is_requested = False
         self._run = run
@@ -72,7 +72,7 @@ class ModelSnapshots:
         return not any(module.startswith(_RECORDING_CODE) for module in modules)
 
     def take(self) -> None:
-        """Update `latest`. Unlike `Run.recording`, this leaves new resources unnamed."""
+        """Update `latest`. Unlike `RecordedRun.recording`, this leaves new resources unnamed."""
         self.is_requested = False
         run, recorder, began = self._run, self._run.sim.recorder, CLOCKS["perf_counter"]()
         with EMITTING, recorder.deferring_mismatches():  # the model's own threads may emit

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from foundation_lab.lab.application.autosave import Autosave
     from foundation_lab.recording.metrics.service import TelemetryService
     from foundation_lab.recording.recording import Recording
-    from foundation_lab.simulation.simpy_recording.run import Run
+    from foundation_lab.simulation.simpy_recording.run import RecordedRun
     from foundation_lab.telemetry.bus import Telemetry
     from foundation_lab.telemetry.metrics.metric import Metric
     from foundation_lab.units.model_time import TimeUnit
@@ -155,7 +155,7 @@ class Runs(Recordings):
         is_an_item = any(self[place].facts.is_of_application for place in clocks)
         return None if is_an_item else application.recording
 
-    def _add(self, run: Run) -> None:
+    def _add(self, run: RecordedRun) -> None:
         if not self._runs:
             self._began_as_application = self._has_events
         super()._add(run)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import threading
 from typing import TYPE_CHECKING, Any
 
-from foundation_lab.simulation.application_telemetry import Observation
+from foundation_lab.simulation.application_telemetry import RunObservers
 from foundation_lab.telemetry.application.real_time_bus import RealTimeBus
 from foundation_lab.units.instants import window_number
 
@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from foundation_lab.recording.metrics.service import HandlerHealth, TelemetryService
 
 
-class ApplicationObservation(Observation):
+class ApplicationObservation(RunObservers):
     """Samples the telemetry service's metrics in a background thread."""
 
     may_raise = False

@@ -38,7 +38,7 @@ if TYPE_CHECKING:
     from foundation_lab.services.connection_pool.options import OpenedBy, Order
     from foundation_lab.simulation.component import Held
     from foundation_lab.simulation.engine import Simulation
-    from foundation_lab.simulation.kernel.waiting import Wait
+    from foundation_lab.simulation.kernel.waiting import DescribedWait
 
 
 class ConnectionManager(Service):
@@ -236,7 +236,7 @@ class ConnectionManager(Service):
         self._opened = 0
         self.impairments = Impairments(self.possible_faults)
         self._checked_out = CheckedOut()
-        self._emptied: Wait | None = None
+        self._emptied: DescribedWait | None = None
         self.sim = sim
         self.name = name
         self._emit = sim.telemetry.emit

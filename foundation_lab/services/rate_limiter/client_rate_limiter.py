@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
     from foundation_lab.simulation.engine import Simulation
     from foundation_lab.simulation.kernel.timer import Timer
-    from foundation_lab.simulation.kernel.waiting import Wait
+    from foundation_lab.simulation.kernel.waiting import DescribedWait
 
 
 _BY_THE_CLIENT: Final = (CircuitOpen, Throttled)
@@ -101,7 +101,7 @@ class ClientRateLimiter(Service):
         )
         self._make = rate
         self._rate = rate(sim.now)
-        self._queue: deque[Wait] = deque()
+        self._queue: deque[DescribedWait] = deque()
         self._timer: Timer | None = None
         super().__init__(sim, name)
         self._permits = sim.telemetry.emitting(events.client_rate.Permitted)
@@ -200,7 +200,7 @@ class ClientRateLimiter(Service):
             self._rate.bucket.take(arrival)
         self._permits(self.name, self.sim.now - arrival, self._rate.rate)
 
-    def _leave(self, waiter: Wait) -> None:
+    def _leave(self, waiter: DescribedWait) -> None:
         """Leave the queue; a token granted at this instant is returned for the next attempt."""
         if waiter in self._queue:
             self._queue.remove(waiter)

@@ -29,8 +29,8 @@ if TYPE_CHECKING:
     from foundation_lab.errors import ServiceError
     from foundation_lab.services.rate_limiter.limits import KeyLimit
     from foundation_lab.simulation.engine import Simulation
-    from foundation_lab.simulation.kernel.waiting import Wait
-    from foundation_lab.simulation.node_clock import Clock, NodeClock
+    from foundation_lab.simulation.kernel.waiting import DescribedWait
+    from foundation_lab.simulation.node_clock import NodeClock, ReadableClock
 
 
 @dataclass(eq=False)
@@ -38,7 +38,7 @@ class _Request:
     """A request in the queue of one key."""
 
     amount: float
-    waiter: Wait | None = None
+    waiter: DescribedWait | None = None
     error: ServiceError | None = None
 
     def wake(self) -> None:
@@ -106,7 +106,7 @@ class RateLimiter(Service):
             limit,
             "Pass a factory function, such as lambda: TokenBucket(rate=1, capacity=1).",
         )
-        self._clock: Clock = sim if clock is None else clock
+        self._clock: ReadableClock = sim if clock is None else clock
         self._lasting = float if clock is None else clock.lasting
         self._limits: dict[str, KeyLimit] = {}
         self._queues: dict[str, deque[_Request]] = {}
@@ -116,7 +116,7 @@ class RateLimiter(Service):
         super().__init__(sim, name)
 
     @property
-    def clock(self) -> Clock:
+    def clock(self) -> ReadableClock:
         """The clock that the limiter reads; it can be set before the first call."""
         return self._clock
 

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any
 
 from foundation_lab.services.backend.processor_sharing import CpuJob, SharedCores
 from foundation_lab.simulation.kernel.timer import Timer
-from foundation_lab.simulation.kernel.waiting import Progress
+from foundation_lab.simulation.kernel.waiting import WorkEnd
 from foundation_lab.simulation.resources.usage_log import UsageLog
 from foundation_lab.telemetry.resource_facts import GRANTED, ResourceFacts
 from foundation_lab.units.instants import reached
@@ -36,7 +36,7 @@ class Computation:
     """
 
     seconds: float
-    done: Progress
+    done: WorkEnd
     part: SharedCores | None = None
     job: CpuJob | None = None
 
@@ -72,7 +72,7 @@ class Processor:
 
     def begin(self, seconds: float) -> Computation:
         """Start a step of work; pass it to `end` on every path."""
-        computation = Computation(seconds, Progress(self._sim))
+        computation = Computation(seconds, WorkEnd(self._sim))
         self._enter(computation, self._parallel, seconds * (1 - self._serial_share))
         self._share_out()
         return computation

@@ -16,7 +16,7 @@ from foundation_lab.simulation.arguments import a_function
 from foundation_lab.simulation.calls.delegated_call import DelegatedCall
 from foundation_lab.simulation.kernel.process import Process
 from foundation_lab.simulation.kernel.service_calls import relay
-from foundation_lab.simulation.kernel.waiting import Call, Ongoing, is_awaitable
+from foundation_lab.simulation.kernel.waiting import AsyncWait, Ongoing, is_awaitable
 from foundation_lab.simulation.kernel.withdrawal import requeue, withdraw
 
 
@@ -42,7 +42,7 @@ def waiting_for(result: Any, source: object = None) -> Generator[Any, Any, Any]:
     if result is None or isinstance(result, (simpy.Event, Ongoing)):
         return _settle(result)
     if is_awaitable(result):
-        return Call(result).wait()
+        return AsyncWait(result).wait()
     if hasattr(result, "send") and hasattr(result, "throw"):
         return result  # type: ignore[no-any-return]
     if callable(result) and source is not None:

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from foundation_lab.recording.manifest.schema import Caution, Defect
     from foundation_lab.simulation.checks.unstarted_calls import CallWatch
     from foundation_lab.simulation.engine import Simulation
-    from foundation_lab.simulation.simpy_recording.run import Run
+    from foundation_lab.simulation.simpy_recording.run import RecordedRun
 
 Purpose = Literal["run", "experiment", "reproduction", "repeat"]
 """Why a model runs, which decides what becomes of its alerts.
@@ -43,7 +43,7 @@ class ModelCall:
     purpose: Purpose
     calls: CallWatch
     last_run: Simulation | None = None
-    last_plain_run: Run | None = None
+    last_plain_run: RecordedRun | None = None
     random_states: list[Any] = field(default_factory=list)
     defects: list[Defect] = field(default_factory=list)
     dead_tasks: list[Any] = field(default_factory=list)

@@ -22,7 +22,7 @@ from foundation_lab.simulation.kernel.timer import AFTER_ALL, Timer
 from foundation_lab.simulation.kernel.waiting import (
     FaultWait,
     FutureEnd,
-    Progress,
+    WorkEnd,
     blocked,
     describe_event,
 )
@@ -35,7 +35,7 @@ if TYPE_CHECKING:
     from types import FrameType
 
     from foundation_lab.simulation.engine import Simulation
-    from foundation_lab.simulation.simpy_recording.run import Run
+    from foundation_lab.simulation.simpy_recording.run import RecordedRun
     from foundation_lab.telemetry.bus import Telemetry
     from foundation_lab.telemetry.pattern import EventName
     from foundation_lab.telemetry.record import Record
@@ -187,7 +187,7 @@ class Engine:
 
     def is_making_progress(self, wait: Any) -> bool:
         """Return whether a wait gets nearer to its end, although its worker takes no steps."""
-        return isinstance(wait, Progress)
+        return isinstance(wait, WorkEnd)
 
     def holders_of(self, waits: Iterable[Any]) -> Iterator[Any]:
         """Yield the workers that hold the slots for which others wait."""
@@ -224,7 +224,7 @@ class Engine:
 class PlainEngine(Engine):
     """A plain SimPy environment after the end of its run. Its load cannot be stopped."""
 
-    def __init__(self, run: Run) -> None:
+    def __init__(self, run: RecordedRun) -> None:
         super().__init__(run.sim)
         self.env = run.env
         self._run = run

@@ -22,8 +22,8 @@ if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
     from foundation_lab.recording.work.from_aggregates import Trail
     from foundation_lab.simulation.drain.engines import Engine
-    from foundation_lab.simulation.drain.load import Load
-    from foundation_lab.simulation.drain.workers import Workers
+    from foundation_lab.simulation.drain.load import DrainedLoad
+    from foundation_lab.simulation.drain.workers import DrainedWorkers
     from foundation_lab.telemetry.record import Record
 
 _LATER_PARTS: Final = (MESSAGES, SESSIONS, AGENT_MESSAGES)
@@ -32,7 +32,7 @@ _LATER_PARTS: Final = (MESSAGES, SESSIONS, AGENT_MESSAGES)
 class JourneyWatch:
     """Collects the `sequels` of a run's journeys."""
 
-    def __init__(self, engine: Engine, workers: Workers, load: Load) -> None:
+    def __init__(self, engine: Engine, workers: DrainedWorkers, load: DrainedLoad) -> None:
         self.sequels = Sequels()
         self._engine, self._workers, self._load = engine, workers, load
         self._has_background = self._watches_requests = False

@@ -20,7 +20,7 @@ from foundation_lab.units.instants import passed
 if TYPE_CHECKING:
     from foundation_lab.recording.manifest.schema import Facts
     from foundation_lab.simulation.drain.engines import Engine
-    from foundation_lab.simulation.drain.workers import Workers
+    from foundation_lab.simulation.drain.workers import DrainedWorkers
     from foundation_lab.telemetry.record import Record
 
 _LIGHT: Final = 0.1
@@ -30,7 +30,7 @@ _OF_STRAIN: Final = ("rejected", "timeout", "cancelled")
 """The outcomes of calls that other load can cause."""
 
 
-class Load:
+class DrainedLoad:
     """The workloads of a simulation, from the end of its run on.
 
     Attributes:
@@ -38,7 +38,7 @@ class Load:
         sleepers: The run's workers that only waited for time to pass then.
     """
 
-    def __init__(self, engine: Engine, workers: Workers, facts: Facts) -> None:
+    def __init__(self, engine: Engine, workers: DrainedWorkers, facts: Facts) -> None:
         self.stopped_at: float | None = None
         self.sleepers: list[Any] = []
         self._engine, self._workers = engine, workers

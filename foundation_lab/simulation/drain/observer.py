@@ -17,8 +17,8 @@ from foundation_lab.recording.work import from_aggregates, kinds
 from foundation_lab.recording.work.follower import End, Follower
 from foundation_lab.recording.work.from_aggregates import AGENT_MESSAGES, JOBS, MESSAGES, SESSIONS
 from foundation_lab.simulation.drain.journeys import JourneyWatch
-from foundation_lab.simulation.drain.load import Load
-from foundation_lab.simulation.drain.workers import Workers
+from foundation_lab.simulation.drain.load import DrainedLoad
+from foundation_lab.simulation.drain.workers import DrainedWorkers
 from foundation_lab.simulation.open_work import CALLS, OpenItem, outermost_calls
 from foundation_lab.telemetry.event import catalogue
 from foundation_lab.telemetry.events import fault, queue
@@ -74,8 +74,8 @@ class Observer:
         servers: Mapping[str, str],
     ) -> None:
         self.followers = {(each.kind, each.name): Follower(each, run.facts) for each in groups}
-        self.workers = Workers(engine)
-        self.load = Load(engine, self.workers, run.facts)
+        self.workers = DrainedWorkers(engine)
+        self.load = DrainedLoad(engine, self.workers, run.facts)
         self.backlog_ends = 0
         self.has_broken = False
         self._engine, self._run, self._servers = engine, run, servers

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from foundation_lab.telemetry.record import Record
 
 
-class Workers:
+class DrainedWorkers:
     """The workers of a simulation, from the end of its run on.
 
     Attributes:

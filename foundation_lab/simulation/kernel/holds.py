@@ -21,7 +21,7 @@ from simpy.resources.base import Get
 
 from foundation_lab.simulation.kernel.events import GONE, Event
 from foundation_lab.simulation.kernel.service_calls import is_at_a_service, open_call, stack_of
-from foundation_lab.simulation.kernel.waiting import FutureEnd, Wait, trigger
+from foundation_lab.simulation.kernel.waiting import DescribedWait, FutureEnd, trigger
 from foundation_lab.simulation.kernel.withdrawal import withdraw
 from foundation_lab.units.instants import reached
 
@@ -84,7 +84,7 @@ class Hold:
             self._since: float = self._env._now
             self._steps: list[Any] = []
             self._timers: list[Any] = []
-            self._over = Wait(self._env, self.description)
+            self._over = DescribedWait(self._env, self.description)
             self._env._holds[self] = None
         elif not is_forced:  # the fault has ended, but the model's own pause has not
             for timer in [each for each in self._timers if each.may_resume]:
@@ -209,7 +209,7 @@ def inherited_by_work_of(starter: Any) -> Context:
     return context
 
 
-class HeldStep(Wait):
+class HeldStep(DescribedWait):
     """What a process waits for instead of an event that happened while the process was held.
 
     Attributes:

@@ -15,7 +15,7 @@ from foundation_lab.errors import SchedulingError
 from foundation_lab.simulation.kernel.events import GONE, Event, Initialize, Timeout
 from foundation_lab.simulation.kernel.holds import HeldStep, hold_for, inherited_by_work_of
 from foundation_lab.simulation.kernel.service_calls import is_at_a_service, open_call
-from foundation_lab.simulation.kernel.waiting import Call, FutureEnd
+from foundation_lab.simulation.kernel.waiting import AsyncWait, FutureEnd
 from foundation_lab.telemetry.application.listeners import receiver
 from foundation_lab.telemetry.context import UNRECORDED
 from foundation_lab.units.quantities import as_seconds
@@ -342,7 +342,7 @@ class Process(Event, simpy.Process):
             target.callbacks.append(self._resume)
         elif hasattr(target, "as_event"):  # an object that stands for an event
             return self._wait_for(target.as_event())
-        elif (call := Call.of(target)) is not None:
+        elif (call := AsyncWait.of(target)) is not None:
             return self._wait_for(call.start(self.env))
         else:
             return self._wait_for(self._delay_in(target))

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from foundation_lab.simulation.engine import Simulation
 
 
-class Wait(Event):
+class DescribedWait(Event):
     """An event with a description for deadlock messages.
 
     Attributes:
@@ -40,17 +40,17 @@ class Wait(Event):
         self.description = description
 
 
-class FaultWait(Wait):
+class FaultWait(DescribedWait):
     """A wait that an injected fault imposes, so that no other work can end it."""
 
 
-class Progress(Event):
+class WorkEnd(Event):
     """The end of work that advances by itself, although it has no timer, as on a shared core."""
 
     __slots__ = ()
 
 
-def trigger(wait: Wait | None) -> None:
+def trigger(wait: DescribedWait | None) -> None:
     """Trigger an event, if there is one and it has not been triggered."""
     if wait is not None and wait._value is PENDING:
         wait.succeed()
@@ -98,7 +98,7 @@ def describe_event(event: simpy.Event | None) -> str:
             words = "nothing"
         case Initialize():
             words = "its start"
-        case Wait():
+        case DescribedWait():
             words = event.description
         case Timeout():
             words = f"a timeout of {event._delay:g} s"
@@ -117,7 +117,7 @@ def innermost_line(process: Process) -> str:
     """Return the line at which a process waits, inside every ``yield from``, as ``file:line``."""
     generator: Any = process._generator
     while hasattr(inner := getattr(generator, "gi_yieldfrom", None), "gi_frame"):
-        if getattr(inner, "__qualname__", "").startswith(("Call.", "Request.")):
+        if getattr(inner, "__qualname__", "").startswith(("AsyncWait.", "Request.")):
             break  # skip the engine's own frames: the line of the call is more useful
         generator = inner
     frame = getattr(generator, "gi_frame", None)
@@ -161,7 +161,7 @@ class Changes:
 
     def __init__(self, sim: Simulation) -> None:
         self._sim = sim
-        self._waiting: list[Wait] = []
+        self._waiting: list[DescribedWait] = []
 
     def until(self, condition: Callable[[], bool], what: str) -> Generator[Any, Any, None]:
         """Wait until a condition holds (``yield from``).
@@ -187,7 +187,7 @@ class Changes:
 # -- Calls of coroutines ---------------------------------------------------------------------------
 
 
-class FutureEnd(Wait):
+class FutureEnd(DescribedWait):
     """The end of a task or a future, with its result or its original exception.
 
     If nothing else refers to the future (`owned`), it is cancelled when the process stops waiting.
@@ -238,7 +238,7 @@ class FutureEnd(Wait):
             self.fail(error)
 
 
-class Call:
+class AsyncWait:
     """A coroutine, a task or a future that a process yields to wait for it.
 
     A coroutine becomes a task called `name`.
@@ -250,7 +250,7 @@ class Call:
         self.end: FutureEnd | None = None
 
     @classmethod
-    def of(cls, target: Any) -> Call | None:
+    def of(cls, target: Any) -> AsyncWait | None:
         """Return the call that a yielded value stands for, if any."""
         if isinstance(target, cls):
             return target

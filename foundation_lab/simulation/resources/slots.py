@@ -21,7 +21,7 @@ from foundation_lab.errors import LoadShed, TimedOut
 from foundation_lab.simulation.kernel.events import possible_delay
 from foundation_lab.simulation.kernel.process import Process
 from foundation_lab.simulation.kernel.timer import Timer
-from foundation_lab.simulation.kernel.waiting import Wait
+from foundation_lab.simulation.kernel.waiting import DescribedWait
 from foundation_lab.simulation.kernel.withdrawal import withdraw
 from foundation_lab.simulation.resources.disciplines import Fifo, Ticket, for_one_queue, ticket_for
 from foundation_lab.telemetry.context import NO_ATTRIBUTES
@@ -37,7 +37,7 @@ if TYPE_CHECKING:
     from foundation_lab.simulation.resources.fair import Fair
 
 
-class Waiter(Wait):
+class Waiter(DescribedWait):
     """A queued request, which is triggered as an event when it gets a slot."""
 
     __slots__ = ("arrived", "slots")

@@ -22,8 +22,8 @@ from foundation_lab.simulation.engine import Simulation
 from foundation_lab.simulation.kernel.instant_hooks import next_instant
 from foundation_lab.simulation.resources.watching.names import is_of_model
 from foundation_lab.simulation.simpy_recording.model_bus import is_cleaning_up, running_environment
-from foundation_lab.simulation.simpy_recording.plain_events import Waiters, is_plain_event
-from foundation_lab.simulation.simpy_recording.run import NotRecorded, Run
+from foundation_lab.simulation.simpy_recording.plain_events import EventCallbacks, is_plain_event
+from foundation_lab.simulation.simpy_recording.run import NotRecorded, RecordedRun
 from foundation_lab.telemetry.application.listeners import MODEL_FINDERS, receiver
 from foundation_lab.telemetry.application.ownership import Scope, name_of, scopes
 from foundation_lab.telemetry.real_threads import process_lock, this_thread
@@ -53,10 +53,15 @@ class Recordings(Sequence["Recording"]):
         time_unit: TimeUnit | None = None,
     ) -> None:
         self._new_run = partial(
-            Run, name=name, seed=seed, warm_up=warm_up, row_limit=row_limit, time_unit=time_unit
+            RecordedRun,
+            name=name,
+            seed=seed,
+            warm_up=warm_up,
+            row_limit=row_limit,
+            time_unit=time_unit,
         )
         self._time_unit = time_unit
-        self._runs: list[Run] = []
+        self._runs: list[RecordedRun] = []
         self._final: list[Recording] | None = None
         self._scope = Scope("simpy")
         self._is_of_a_model = bool(scopes("model"))
@@ -87,7 +92,7 @@ class Recordings(Sequence["Recording"]):
     def __repr__(self) -> str:
         return repr(list(self))
 
-    def _add(self, run: Run) -> None:
+    def _add(self, run: RecordedRun) -> None:
         """Add a model, from its own thread. A nested block may have found it."""
         self._runs.append(run)
 
@@ -103,7 +108,7 @@ class Recordings(Sequence["Recording"]):
             self._is_awake = True
             _update_wrappers()
 
-    def _finish_own_runs(self) -> list[Run]:
+    def _finish_own_runs(self) -> list[RecordedRun]:
         with _CHANGING:
             own = [_RUNS.pop(key) for key in self._own_environments]
             self._own_environments = []
@@ -122,7 +127,7 @@ class Recordings(Sequence["Recording"]):
 _BLOCKS: Final[list[Recordings]] = []
 """The open blocks, the innermost last."""
 
-_RUNS: Final[dict[int, Run]] = {}
+_RUNS: Final[dict[int, RecordedRun]] = {}
 """The run of each environment of the open blocks, by the id of the environment."""
 
 _WRAPPERS: Final = ExitStack()
@@ -171,7 +176,7 @@ def recorded_in(block: Recordings) -> Iterator[Recordings]:
 
 
 @contextmanager
-def resumed(run: Run) -> Iterator[None]:
+def resumed(run: RecordedRun) -> Iterator[None]:
     """Let a model whose block has ended emit its spans again, for a look beyond its run."""
     block = Recordings(run.sim.name, run.sim.seed, None)
     block._is_for_one_model = True
@@ -188,7 +193,7 @@ def is_in_a_plain_model() -> bool:
     return run is not None and run.sim is not run.env
 
 
-def _run_of(env: Any) -> Run | None:
+def _run_of(env: Any) -> RecordedRun | None:
     """Return the run of an environment; ``None`` if it keeps no events."""
     run = _RUNS.get(id(env))
     if run is not None or (isinstance(env, Simulation) and env.keep != "events"):
@@ -289,7 +294,7 @@ def _noting_waits(construct: Callable[..., None]) -> Callable[..., None]:
         construct(event, env)
         is_plain = is_plain_event(event.__class__) and not isinstance(env, Simulation)
         if is_plain and hasattr(env, "_active_proc"):
-            event.callbacks = Waiters(env, _RUNS.get)
+            event.callbacks = EventCallbacks(env, _RUNS.get)
 
     return constructor
 

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
     from types import FrameType
 
-    from foundation_lab.simulation.simpy_recording.run import Run
+    from foundation_lab.simulation.simpy_recording.run import RecordedRun
     from foundation_lab.telemetry.context import Emitter
     from foundation_lab.telemetry.pattern import EventName
 
@@ -66,7 +66,7 @@ class ModelBus(Telemetry):
         losses: The events and values that are missing from the recording.
     """
 
-    def __init__(self, run: Run) -> None:
+    def __init__(self, run: RecordedRun) -> None:
         super().__init__(run.env, None, None)
         self.span_ended = run.span_ended
         self._run = run

@@ -16,7 +16,7 @@ from simpy.resources.base import Get, Put
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
-    from foundation_lab.simulation.simpy_recording.run import Run
+    from foundation_lab.simulation.simpy_recording.run import RecordedRun
 
 
 @lru_cache(maxsize=256)  # puts and gets are abstract classes, whose checks are slow
@@ -25,7 +25,7 @@ def is_plain_event(cls: type) -> bool:
     return not issubclass(cls, (Put, Get, simpy.events.Condition, simpy.Timeout, simpy.Process))
 
 
-class Waiters(list[Any]):
+class EventCallbacks(list[Any]):
     """The callbacks of a plain event.
 
     Args:
@@ -35,7 +35,7 @@ class Waiters(list[Any]):
 
     __slots__ = ("_env", "_run_of", "_waits")
 
-    def __init__(self, env: Any, run_of: Callable[[int], Run | None]) -> None:
+    def __init__(self, env: Any, run_of: Callable[[int], RecordedRun | None]) -> None:
         self._env = env
         self._run_of = run_of
         self._waits: dict[int, tuple[Any, float]] = {}
@@ -54,20 +54,26 @@ class Waiters(list[Any]):
         if wait is not None and (run := self._run_of(id(self._env))) is not None:
             self._note(run, *wait, self._env._now)
 
-    def end_waits(self, run: Run) -> None:
+    def end_waits(self, run: RecordedRun) -> None:
         """Record the waits for the event as ending now, with the event or with the recording."""
         waits, self._waits = self._waits, {}
         for process, began in waits.values():
             self._note(run, process, began, self._env._now, has_occurred=True)
             run.process_waited(process, began)
 
-    def wait_for_ever(self, run: Run) -> None:
+    def wait_for_ever(self, run: RecordedRun) -> None:
         """Record that the waits for the event can never end."""
         for process, began in self._waits.values():
             self._note(run, process, began, math.inf)
 
     def _note(
-        self, run: Run, process: Any, began: float, end: float, *, has_occurred: bool = False
+        self,
+        run: RecordedRun,
+        process: Any,
+        began: float,
+        end: float,
+        *,
+        has_occurred: bool = False,
     ) -> None:
         if end > began and (number := run.own_number(process)):
             run.sleeps.fromlist([number, began, end, 0, has_occurred])

@@ -16,13 +16,13 @@ from simpy.events import Condition
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from foundation_lab.simulation.simpy_recording.run import Run
+    from foundation_lab.simulation.simpy_recording.run import RecordedRun
 
 
 class Races:
     """The races of one environment."""
 
-    def __init__(self, run: Run) -> None:
+    def __init__(self, run: RecordedRun) -> None:
         self._env, self._living = run.env, run.living
         self._wins: defaultdict[str, array[float]] = defaultdict(lambda: array("d"))
         self._only_timers: dict[str, None] = {}

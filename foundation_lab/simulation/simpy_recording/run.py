@@ -17,18 +17,18 @@ from simpy.events import Condition
 from foundation_lab.errors import DoubtfulResult, warn_without_failing
 from foundation_lab.simulation.checks.model_call import current_call
 from foundation_lab.simulation.engine import Simulation
-from foundation_lab.simulation.resources.watching.names import Names, Origin
+from foundation_lab.simulation.resources.watching.names import CreationSite, ResourceNames
 from foundation_lab.simulation.resources.watching.watch import (
+    ContainerWatch,
     SlotWatch,
     StoreWatch,
-    Watch,
     other_references,
 )
 from foundation_lab.simulation.simpy_recording.assigned_items import AssignedItems
 from foundation_lab.simulation.simpy_recording.model_bus import ModelBus
-from foundation_lab.simulation.simpy_recording.plain_events import Waiters
+from foundation_lab.simulation.simpy_recording.plain_events import EventCallbacks
 from foundation_lab.simulation.simpy_recording.races import Races
-from foundation_lab.simulation.simpy_recording.stores import Ledger
+from foundation_lab.simulation.simpy_recording.stores import ItemStays
 from foundation_lab.telemetry.application.listeners import receiver
 from foundation_lab.telemetry.entity_facts import EntityFacts
 from foundation_lab.telemetry.events.simpy import (
@@ -47,7 +47,7 @@ if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
     from foundation_lab.units.model_time import TimeUnit
 
-_WATCHES: Final[dict[str, type[Watch]]] = {"resource": SlotWatch, "store": StoreWatch}
+_WATCHES: Final[dict[str, type[ContainerWatch]]] = {"resource": SlotWatch, "store": StoreWatch}
 
 _LONGEST_LINEAGE: Final = 12
 """Enough for a dozen stages. Without a limit, a lineage would grow with the run in a model whose
@@ -71,7 +71,7 @@ class NotRecorded(DoubtfulResult, RuntimeWarning):
     """A part of a SimPy model, or an event of an application, is missing from its recording."""
 
 
-class Run:
+class RecordedRun:
     """Records the resources and processes of one environment.
 
     A resource is named at its first use, because no variable holds it while it is constructed.
@@ -122,14 +122,14 @@ class Run:
         self.sleeps = array("d")
         self.ends = array("d", [math.inf])
         self._handovers = array("i")
-        self._names = Names()
+        self._names = ResourceNames()
         self._first_functions: dict[str, str] = {}
-        self._watches: dict[int, Watch] = {}
-        self._unnamed: dict[Watch, Origin] = {}
-        self._held_back: list[tuple[Watch, tuple[Any, ...]]] = []
-        self._first_states: dict[Watch, tuple[float, float]] = {}
+        self._watches: dict[int, ContainerWatch] = {}
+        self._unnamed: dict[ContainerWatch, CreationSite] = {}
+        self._held_back: list[tuple[ContainerWatch, tuple[Any, ...]]] = []
+        self._first_states: dict[ContainerWatch, tuple[float, float]] = {}
         self._assigned = AssignedItems(env, self.name_resources)
-        self._lost: set[tuple[Watch, str]] = set()
+        self._lost: set[tuple[ContainerWatch, str]] = set()
         self.living: dict[Any, tuple[str, int, float, list[Any]]] = {}
         self.races = Races(self)
         self._emit_process: Callable[..., object] = self.sim.telemetry.emitting(ProcessChanged)
@@ -149,11 +149,11 @@ class Run:
 
     def watch(self, resource: Any, kind: str) -> None:
         """Record a new resource from now on."""
-        watch = _WATCHES.get(kind, Watch)(self, resource, kind)
+        watch = _WATCHES.get(kind, ContainerWatch)(self, resource, kind)
         if isinstance(watch, StoreWatch):
-            watch.ledger = Ledger(self, resource)
+            watch.ledger = ItemStays(self, resource)
         self._watches[id(resource)] = watch
-        self._unnamed[watch] = Origin(resource, kind)
+        self._unnamed[watch] = CreationSite(resource, kind)
 
     def assign(self, resource: Any, name: str, value: Any) -> None:
         """Set the capacity, level or items of a resource on behalf of the model."""
@@ -164,7 +164,7 @@ class Run:
             if watch.has_foreign_items:
                 self._assigned.add(watch)
 
-    def adjust(self, watch: Watch | None, change: Callable[[], Any]) -> Any:
+    def adjust(self, watch: ContainerWatch | None, change: Callable[[], Any]) -> Any:
         """Make a change to a resource on behalf of the model, and return its result."""
         if watch in self._unnamed and float(self.env._now) != watch.created:
             self.name_resources()
@@ -173,7 +173,7 @@ class Run:
             watch.adjusted()
         return result
 
-    def emit_before_name(self, watch: Watch, _name: None, *fields: Any) -> None:
+    def emit_before_name(self, watch: ContainerWatch, _name: None, *fields: Any) -> None:
         """Emit a change of a resource that has no name yet."""
         self._first_states.setdefault(watch, watch.state)
         self._held_back.append((watch, fields))
@@ -490,14 +490,14 @@ class Run:
             return
         for process in self.living:
             waiters = getattr(process._target, "callbacks", None)
-            if not isinstance(waiters, Waiters):
+            if not isinstance(waiters, EventCallbacks):
                 continue
             if other_references(vars(process), "_target"):
                 waiters.end_waits(self)
             else:
                 waiters.wait_for_ever(self)
 
-    def _losses(self) -> list[tuple[list[Watch], str, str]]:
+    def _losses(self) -> list[tuple[list[ContainerWatch], str, str]]:
         """Return the resources whose changes were missed, what was missed, and why."""
         watches = self._watches.values()
         with_lists = [each for each in watches if not each.has_lost_a_list]

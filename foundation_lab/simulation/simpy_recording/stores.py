@@ -16,7 +16,7 @@ import msgspec
 from foundation_lab.telemetry.store_facts import POOL, ROLES, StoreFacts
 
 if TYPE_CHECKING:
-    from foundation_lab.simulation.simpy_recording.run import Run
+    from foundation_lab.simulation.simpy_recording.run import RecordedRun
 
 
 class _Stay(msgspec.Struct, eq=False, gc=False):
@@ -37,10 +37,10 @@ class _Stay(msgspec.Struct, eq=False, gc=False):
     resumed: float = math.inf
 
 
-class Ledger:
+class ItemStays:
     """The stays of the items of one store."""
 
-    def __init__(self, run: Run, store: Any) -> None:
+    def __init__(self, run: RecordedRun, store: Any) -> None:
         self._run, self._store, self._env = run, store, run.env
         self._requesters = run.requesters
         self._stays: list[_Stay] = []
@@ -178,7 +178,7 @@ class _Loans:
         items: The item of each loan, the oldest first. Keeping it prevents the reuse of its id.
     """
 
-    def __init__(self, run: Run) -> None:
+    def __init__(self, run: RecordedRun) -> None:
         self._run = run
         self.items: dict[_Stay, Any] = {}
         self._by_item: dict[int, list[_Stay]] = {}

@@ -24,7 +24,7 @@ from typing import TYPE_CHECKING, Any, Final
 from foundation_lab.simulation.kernel.instant_hooks import next_instant
 from foundation_lab.telemetry.application import receiving
 from foundation_lab.testing.clocks import stopped_threads, thread_origins
-from foundation_lab.testing.clocks.missed_events import Doubt, Evidence
+from foundation_lab.testing.clocks.missed_events import Certainty, Doubt
 from foundation_lab.testing.clocks.preexisting_threads import may_serve_the_test
 from foundation_lab.testing.clocks.real_time import (
     cooperative_sleep,
@@ -33,8 +33,8 @@ from foundation_lab.testing.clocks.real_time import (
     real_time_of,
 )
 from foundation_lab.testing.clocks.real_work import (
-    Origin,
     RealWork,
+    Starter,
     Worker,
     greenlets,
     is_running,
@@ -65,14 +65,14 @@ PAUSE: Final = 0.002
 SHORT: Final = 2.0
 """The longest timeout that is waited out for work that is invisible, or may be unrelated."""
 
-GLANCE: Final = {Origin.ACTION: 1.0, Origin.TEST: 0.03, Origin.ELSEWHERE: PAUSE}
+GLANCE: Final = {Starter.ACTION: 1.0, Starter.TEST: 0.03, Starter.ELSEWHERE: PAUSE}
 """Real seconds after which a refutation gives up if it does not wait out its timeout. What the
 action has started usually ends soon. Other workers do not, and only get time to take a job."""
 
 _IDLE_LOOKS: Final = 2
 """One look sees the threads one after the other, so it may miss one waking another."""
 
-_INVISIBLE: Final = Worker("the application", Origin.ELSEWHERE)
+_INVISIBLE: Final = Worker("the application", Starter.ELSEWHERE)
 """Stands in for any work that `RealWork` cannot list."""
 
 
@@ -171,7 +171,7 @@ class Application:
             reason := self._why_the_loop_stood_still(blocks=blocks_its_loop)
             or self._why_greenlets_stood_still()
         ):
-            return Doubt(reason, Evidence.CERTAIN)
+            return Doubt(reason, Certainty.CERTAIN)
         if self._unfinished:
             return self._doubt_after_waiting(self._unfinished)
         if self._unfinished is None and (workers := self._unawaited(has_waited=has_waited)):
@@ -195,7 +195,9 @@ class Application:
         """Return a doubt that may explain a failure, unless the `ending` has the same facts."""
         doubt = self.doubt(blocks_its_loop=blocks_its_loop)
         return (
-            None if doubt and self._unfinished and doubt.evidence is not Evidence.CERTAIN else doubt
+            None
+            if doubt and self._unfinished and doubt.evidence is not Certainty.CERTAIN
+            else doubt
         )
 
     # -- what is simulated ---------------------------------------------------------------------
@@ -285,7 +287,7 @@ class Application:
             is_idle = is_absence() and self._is_all_idle(workers, within, loop)
             idle_looks = (idle_looks + 1) * is_idle
             if loop is not None and not (workers or is_absence()):  # a signal may wake it
-                workers = [Worker("the event loop", Origin.ELSEWHERE)]
+                workers = [Worker("the event loop", Starter.ELSEWHERE)]
             workers = workers or [_INVISIBLE] * is_waited_out
             if is_settled():  # asked after the look, because a thread may emit and then end
                 return
@@ -310,7 +312,7 @@ class Application:
                 sleep(PAUSE)
             before, waited = waited, real_now() - began
             # Waiting for unrelated or idle threads must not change the times of a later model.
-            moves_the_clock = not is_absence() and origin is not Origin.ELSEWHERE
+            moves_the_clock = not is_absence() and origin is not Starter.ELSEWHERE
             yield self._virtual_share(waited - before, moves_the_clock=moves_the_clock)
 
     def _is_all_idle(self, workers: list[Worker], within: float, loop: Any) -> bool:
@@ -340,7 +342,7 @@ class Application:
         allowed, origin = current().real_wait, workers[0].origin
         if self._to_be_watched(workers):
             return allowed
-        if origin is Origin.ELSEWHERE:
+        if origin is Starter.ELSEWHERE:
             allowed = min(allowed, SHORT if self._may_be_all_real else 0.0)
         is_meant_for_real_time = (
             within is not DEFAULT_WITHIN and self._simulated is Simulated.NOTHING
@@ -348,7 +350,7 @@ class Application:
         if is_meant_for_real_time and within <= allowed:
             return within
         if self._simulated is Simulated.NOTHING and any(each.is_in_a_pool for each in workers):
-            origin = Origin.ACTION  # the action may have submitted a job to an older pool
+            origin = Starter.ACTION  # the action may have submitted a job to an older pool
         return since + min(allowed, GLANCE[origin])
 
     def _to_be_watched(self, workers: list[Worker]) -> list[Worker]:
@@ -403,7 +405,7 @@ class Application:
         self.ending = Ending("unwatched", (words,))
 
     def _doubt_after_waiting(self, workers: list[Worker]) -> Doubt:
-        is_own = workers[0].origin is not Origin.ELSEWHERE
+        is_own = workers[0].origin is not Starter.ELSEWHERE
         if self._sim.coroutines.clock is not None:
             remedy = "Start the application's threads in virtual time"
         else:
@@ -412,17 +414,17 @@ class Application:
         return Doubt(
             f"{_still_run(workers)} in real time, and could emit events later. {remedy}, or pass "
             "within=0 to check only the block.",
-            Evidence.OWN_WORK if is_own else Evidence.OTHER_WORK,
+            Certainty.OWN_WORK if is_own else Certainty.OTHER_WORK,
         )
 
     def _unawaited(self, *, has_waited: bool) -> list[Worker]:
         """Return the workers that put in doubt a check that takes no real time."""
         workers = self._work.workers()
         if not has_waited:
-            return [each for each in workers if each.origin is Origin.ACTION]
+            return [each for each in workers if each.origin is Starter.ACTION]
         if self.is_simulated:
             return [each for each in workers if each.is_new]
-        return [each for each in workers if each.origin is not Origin.ELSEWHERE]
+        return [each for each in workers if each.origin is not Starter.ELSEWHERE]
 
     def _why_greenlets_stood_still(self) -> str | None:
         if self.is_simulated:  # a model needs none of the older ones

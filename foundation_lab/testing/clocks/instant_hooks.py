@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from foundation_lab.simulation.engine import Simulation
 
 
-class Window(InstantEndHook):
+class WindowEnd(InstantEndHook):
     """The end of a period of virtual time.
 
     Args:

@@ -12,7 +12,7 @@ TEST_CALLS: Final[list[ExitStack]] = []
 """While pytest runs a test function, what is to be done when it returns; the innermost is last."""
 
 
-class Evidence(Enum):
+class Certainty(Enum):
     """How certain it is that a check missed work, and hence which warning filters fail the test."""
 
     CERTAIN = auto()
@@ -29,4 +29,4 @@ class Doubt(NamedTuple):
     """A reason why a passing check may have missed events."""
 
     reason: str
-    evidence: Evidence = Evidence.OWN_WORK
+    evidence: Certainty = Certainty.OWN_WORK

@@ -30,7 +30,7 @@ def has_a_real_application(fixtures: Collection[str]) -> bool:
 
 def may_serve_the_test(worker: real_work.Worker) -> bool:
     """Return whether a worker may be part of an application that otherwise runs in virtual time."""
-    if worker.origin is not real_work.Origin.ELSEWHERE or worker.thread is None:
+    if worker.origin is not real_work.Starter.ELSEWHERE or worker.thread is None:
         return True
     return real_work.is_of_a_pool(worker.thread) or _emits_or_takes_jobs(worker.thread)
 

@@ -10,7 +10,7 @@ from traceback import walk_stack
 from typing import TYPE_CHECKING, Any
 
 from foundation_lab.errors import is_strict
-from foundation_lab.testing.clocks.missed_events import Doubt, Evidence
+from foundation_lab.testing.clocks.missed_events import Certainty, Doubt
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -34,7 +34,7 @@ def doubt(wanted: Sequence[Wanted]) -> Doubt | None:
             return Doubt(
                 f"the thread {thread.name!r} had not yet taken a job from its queue. Wait for "
                 "that job inside the block, or use refute_event(..., within=...).",
-                Evidence.OTHER_WORK,
+                Certainty.OTHER_WORK,
             )
     return None
 

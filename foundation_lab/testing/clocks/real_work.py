@@ -34,7 +34,7 @@ _POOLS: Final = frozenset({"concurrent", "multiprocessing", "loky", "anyio", "as
 """Packages whose threads outlive their jobs and serve any caller."""
 
 
-class Origin(IntEnum):
+class Starter(IntEnum):
     """Who started a worker. Higher values are more likely to belong to the application."""
 
     ELSEWHERE = 0
@@ -59,7 +59,7 @@ class Worker(NamedTuple):
     """
 
     name: str
-    origin: Origin
+    origin: Starter
     is_new: bool = False
     thread: threading.Thread | None = None
     is_a_process: bool = False
@@ -67,7 +67,7 @@ class Worker(NamedTuple):
     @property
     def is_own(self) -> bool:
         """Whether it is a thread or task of the test, or works for it."""
-        return self.origin is not Origin.ELSEWHERE and not self.is_a_process
+        return self.origin is not Starter.ELSEWHERE and not self.is_a_process
 
     @property
     def is_in_a_pool(self) -> bool:
@@ -97,18 +97,18 @@ class RealWork:
         children = child_processes()
         is_in_real_time = self._sim.coroutines.clock is None  # virtual time waits for children
         if children - self._older - {None} and (is_in_real_time or is_for_a_condition):
-            found.append(Worker("a child process", Origin.TEST, is_new=True, is_a_process=True))
+            found.append(Worker("a child process", Starter.TEST, is_new=True, is_a_process=True))
         elif is_for_a_condition and children:
-            found.append(Worker("a child process", Origin.ELSEWHERE, is_a_process=True))
+            found.append(Worker("a child process", Starter.ELSEWHERE, is_a_process=True))
         return sorted(found, key=lambda worker: -worker.origin)
 
     def _of_thread(self, thread: threading.Thread) -> Worker:
         name = described(thread)
         if thread not in self._older:
-            origin = Origin.TEST if is_of_a_pool(thread) else Origin.ACTION
+            origin = Starter.TEST if is_of_a_pool(thread) else Starter.ACTION
             return Worker(name, origin, is_new=True, thread=thread)
         is_own = thread_origins.is_requested(thread) or self._was_given_a_job(thread)
-        origin = Origin.TEST if is_own else Origin.ELSEWHERE
+        origin = Starter.TEST if is_own else Starter.ELSEWHERE
         return Worker(name, origin, thread_origins.is_of_this_test(thread), thread)
 
     def _was_given_a_job(self, thread: threading.Thread) -> bool:
@@ -118,10 +118,10 @@ class RealWork:
 
     def _of_loop(self, loop: Any) -> list[Worker]:
         work = [
-            Worker(name, Origin.TEST if part in self._older else Origin.ACTION)
+            Worker(name, Starter.TEST if part in self._older else Starter.ACTION)
             for part, name in work_of(loop)
         ]
-        return work or [Worker("the event loop", Origin.ELSEWHERE)] * _can_be_woken(loop)
+        return work or [Worker("the event loop", Starter.ELSEWHERE)] * _can_be_woken(loop)
 
 
 def is_running(worker: Worker, loop: Any) -> bool:

@@ -16,8 +16,8 @@ from foundation_lab.simulation.kernel.instant_hooks import is_alive
 from foundation_lab.simulation.kernel.process import Process
 from foundation_lab.simulation.kernel.run_loop import PROGRESS_EVERY, note_use
 from foundation_lab.simulation.kernel.waiting import innermost_line
-from foundation_lab.testing.clocks.instant_hooks import Window
-from foundation_lab.testing.clocks.wall_clock import Watch, describe_stack
+from foundation_lab.testing.clocks.instant_hooks import WindowEnd
+from foundation_lab.testing.clocks.wall_clock import RealTimeWatch, describe_stack
 from foundation_lab.testing.configuration import current
 from foundation_lab.units.instants import passed
 from foundation_lab.units.quantities import as_seconds
@@ -61,8 +61,8 @@ def run_until_settled(sim: Simulation, settled: Callable[[], bool], within: floa
     step, at the deadline, or at the last step. The simulation must not be running yet. `settled`
     returns whether the condition is met, and `within` is the timeout in virtual seconds.
     """
-    window = None if within == math.inf else Window(sim, within)
-    watch, guard = Watch(current().wall), _Guard(sim)
+    window = None if within == math.inf else WindowEnd(sim, within)
+    watch, guard = RealTimeWatch(current().wall), _Guard(sim)
     try:
         with watch:
             sim.run(progress=lambda _now: guard.look(watch, PROGRESS_EVERY))
@@ -104,7 +104,7 @@ def advance(
     caller has directed them, and not to this simulation.
     """
     deadline = sim.now + within
-    watch, guard = Watch(current().wall), _Guard(sim)
+    watch, guard = RealTimeWatch(current().wall), _Guard(sim)
     before = sim.running
     sim.run_count += 1
     try:
@@ -153,7 +153,7 @@ def watched(ask: Callable[[], object]) -> Ending:
     Returns:
         `DONE`, or an ending of kind ``wall`` if the limit was exceeded.
     """
-    with Watch(current().wall) as watch:
+    with RealTimeWatch(current().wall) as watch:
         ask()
         return DONE
     return _wall(watch)
@@ -311,7 +311,7 @@ class _Guard:
         self._instant = sim.now
         self._steps = 0
 
-    def look(self, watch: Watch, steps: int) -> None:
+    def look(self, watch: RealTimeWatch, steps: int) -> None:
         if watch.expired:
             raise _WallClock
         if self._sim.now != self._instant:
@@ -342,6 +342,6 @@ LOOKS = 200
 """Number of steps that are examined to find the busiest processes of a livelock."""
 
 
-def _wall(watch: Watch) -> Ending:
+def _wall(watch: RealTimeWatch) -> Ending:
     limit = f"the limit is {watch.limit:g} s of real time"
     return Ending("wall", (limit, *describe_stack(watch.stack)))

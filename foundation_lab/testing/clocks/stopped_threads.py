@@ -14,7 +14,7 @@ import threading
 from typing import TYPE_CHECKING
 
 from foundation_lab.testing.clocks import thread_origins
-from foundation_lab.testing.clocks.missed_events import Doubt, Evidence
+from foundation_lab.testing.clocks.missed_events import Certainty, Doubt
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -38,7 +38,7 @@ def doubt(wanted: Sequence[Wanted], *, is_simulated: bool) -> Doubt | None:
         return Doubt(
             f"the thread {leftover.name!r} was stopped at the end of an earlier test, so it cannot "
             f"{loss}. Start it in a fixture, or end it in the test that starts it.",
-            Evidence.OTHER_WORK,
+            Certainty.OTHER_WORK,
         )
     return None
 

@@ -19,7 +19,7 @@ from foundation_lab.virtual_runtime.patching.originals import running_thread
 from foundation_lab.virtual_runtime.tasks.tasks import is_user_code, line_of_task
 
 
-class Watch:
+class RealTimeWatch:
     """Ends a block that takes too much real time.
 
     The code that runs the simulation checks `expired` regularly. In the main thread, a step that
@@ -47,7 +47,7 @@ class Watch:
 
     def __enter__(self) -> Self:
         if self.limit is not None:
-            Watch.running += 1
+            RealTimeWatch.running += 1
             if self._watched == threading.main_thread().ident:
                 self._before = signal.getsignal(signal.SIGINT)
             if self._before is not None:
@@ -62,7 +62,7 @@ class Watch:
             try:
                 self._timer.stop()  # the other thread sends no interrupt after that
             finally:
-                Watch.running -= 1
+                RealTimeWatch.running -= 1
                 if self._before is not None:
                     signal.signal(signal.SIGINT, self._before)
         return isinstance(error, _Interrupt) and error.watch is self
@@ -119,7 +119,7 @@ The next attempt follows after `GRACE` seconds.
 class _Interrupt(KeyboardInterrupt):
     """The limit of a watch was exceeded."""
 
-    def __init__(self, watch: Watch) -> None:
+    def __init__(self, watch: RealTimeWatch) -> None:
         super().__init__()
         self.watch = watch
 

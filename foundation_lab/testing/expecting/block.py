@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, Self
 
 from foundation_lab.testing.audit_notes import note_open_end
 from foundation_lab.testing.clocks.application import PAUSE
-from foundation_lab.testing.clocks.instant_hooks import Window
+from foundation_lab.testing.clocks.instant_hooks import WindowEnd
 from foundation_lab.testing.clocks.real_time import real_time_of
 from foundation_lab.testing.clocks.run_until import (
     DONE,
@@ -35,7 +35,7 @@ from foundation_lab.testing.formatting import seconds
 from foundation_lab.testing.past_events import now_in_test
 from foundation_lab.testing.vacuity.activity import doubt_about_result
 from foundation_lab.testing.vacuity.dead_work import question_absence
-from foundation_lab.testing.vacuity.repairs.repair import Call
+from foundation_lab.testing.vacuity.repairs.repair import FilterCall
 from foundation_lab.testing.vacuity.vacuous import warn_of
 
 if TYPE_CHECKING:
@@ -164,8 +164,10 @@ class Expectation(Listener):
         return f"{self._call}({', '.join(map(str, self._wanted))})"
 
     @property
-    def _as_written(self) -> Call:
-        return Call(self._call, {} if self.within is DEFAULT_WITHIN else {"within": self.within})
+    def _as_written(self) -> FilterCall:
+        return FilterCall(
+            self._call, {} if self.within is DEFAULT_WITHIN else {"within": self.within}
+        )
 
     @property
     def _proper_use(self) -> str:
@@ -346,7 +348,7 @@ class Expectation(Listener):
             return ending
         return DONE if self._is_decided else self._application.ending or ending
 
-    def _open_window(self) -> tuple[Event, Window]:
+    def _open_window(self) -> tuple[Event, WindowEnd]:
         signal = self._signal = self._sim.wait(str(self))
         begin_to_wait(self._sim, self)
 
@@ -354,9 +356,9 @@ class Expectation(Listener):
             if not signal.triggered:
                 signal.succeed()
 
-        return signal, Window(self._sim, self.within, over)
+        return signal, WindowEnd(self._sim, self.within, over)
 
-    def _close_window(self, window: Window) -> Ending:
+    def _close_window(self, window: WindowEnd) -> Ending:
         window.cancel()
         self._signal = None
         stop_waiting(self._sim, self)

@@ -30,9 +30,9 @@ from foundation_lab.testing.expecting.whole_spans import TAKEN_ONCE, WholeSpans
 from foundation_lab.testing.formatting import describe_record, record_lines
 from foundation_lab.testing.past_events import now_in_test
 from foundation_lab.testing.vacuity.dead_work import question_absence
-from foundation_lab.testing.vacuity.repairs.repair import Call
+from foundation_lab.testing.vacuity.repairs.repair import FilterCall
 from foundation_lab.testing.vacuity.repairs.search import mistake_in
-from foundation_lab.testing.vacuity.subject import Subject
+from foundation_lab.testing.vacuity.subject import CheckedRun
 from foundation_lab.testing.vacuity.vacuous import VacuousWait, warn_of
 from foundation_lab.units.quantities import as_whole_number, plain
 
@@ -113,11 +113,11 @@ class CountExpectation(Expectation):
         return TAKEN_ONCE if self._spans.hides(record, self._wanted[0]) else ""
 
     @property
-    def _as_written(self) -> Call:
+    def _as_written(self) -> FilterCall:
         limits = {"at_least": self.least, "at_most": self.most}
         given = {name: count for name, count in limits.items() if count}
         bounds = {"exactly": self.least} if self.least == self.most else given
-        return Call(self._call, {**bounds, **super()._as_written.options})
+        return FilterCall(self._call, {**bounds, **super()._as_written.options})
 
     @property
     def _bounds(self) -> str:
@@ -162,7 +162,7 @@ def _is_whole(number: object) -> bool:
 def _slips(failed: Expectation, wanted: Wanted) -> list[str]:
     """Return a line for the failure message if a slightly different filter was probably meant."""
     with EMITTING:
-        mistake = mistake_in(wanted, Subject(failed._sim, failed.since), failed._as_written)
+        mistake = mistake_in(wanted, CheckedRun(failed._sim, failed.since), failed._as_written)
     return [mistake.advice] if mistake else []
 
 
@@ -327,8 +327,8 @@ class Capture(Listener):
         self.records.clear()
 
     @property
-    def _as_written(self) -> Call:
-        return Call("capture_events")
+    def _as_written(self) -> FilterCall:
+        return FilterCall("capture_events")
 
     @property
     def _proper_use(self) -> str:

@@ -20,7 +20,7 @@ from foundation_lab.testing.expecting.failure_message import (
     near_misses,
 )
 from foundation_lab.testing.expecting.history import Mark
-from foundation_lab.testing.expecting.steps import Rules, Search, SequenceStep
+from foundation_lab.testing.expecting.steps import Rules, SequenceStep, StepSearch
 from foundation_lab.testing.formatting import describe_record, record_lines
 from foundation_lab.testing.past_events import now_in_test, past_records
 from foundation_lab.testing.vacuity.vacuous import warn_of
@@ -49,7 +49,7 @@ class SequenceExpectation(Expectation):
         self.order = rules.order
         self._steps = steps
         self._rules = rules
-        self._search = Search(steps, rules, now_in_test(sim))
+        self._search = StepSearch(steps, rules, now_in_test(sim))
         limits = [rules.gap, rules.total, *(step.within for step in steps)]
         self._shortest_limit = min(limits)
         self._stopwatch: Stopwatch | None = None
@@ -57,7 +57,7 @@ class SequenceExpectation(Expectation):
     def __enter__(self) -> Self:
         if self._shortest_limit < math.inf:
             self._stopwatch = Stopwatch(self._sim)
-        self._search = Search(self._steps, self._rules, now_in_test(self._sim))
+        self._search = StepSearch(self._steps, self._rules, now_in_test(self._sim))
         return super().__enter__()
 
     def _see(self, record: Record) -> None:
@@ -107,7 +107,7 @@ class SequenceExpectation(Expectation):
         stopwatch = self._stopwatch
         if stopwatch is None or not stopwatch.may_have_missed(self._shortest_limit):
             return None
-        again = Search(self._steps, self._rules, stopwatch.start)
+        again = StepSearch(self._steps, self._rules, stopwatch.start)
         for record in stopwatch.records:
             again.take(record)
         if again.found is not None:

@@ -334,7 +334,7 @@ def wanted_later(
 
 def may_be_own(name: EventName, sim: Any) -> bool:
     """Return whether an application, and not a simulated component, would emit such an event."""
-    from foundation_lab.testing.vacuity.subject import Subject, families_of_components  # noqa: PLC0415  (imports all services)
+    from foundation_lab.testing.vacuity.subject import CheckedRun, families_of_components  # noqa: PLC0415  (imports all services)
 
     if sim is None:
         sim = getattr(receiver(), "_clock", None)
@@ -352,7 +352,7 @@ def may_be_own(name: EventName, sim: Any) -> bool:
     if is_short and dotted(name) in sim.recorder.tables:
         return True  # the application has emitted it already
     is_of_a_kind = is_short and family in families_of_components()
-    return is_of_a_kind and not any(part.can_emit(str(family)) for part in Subject(sim).parts)
+    return is_of_a_kind and not any(part.can_emit(str(family)) for part in CheckedRun(sim).parts)
 
 
 def _public_names(classes: list[type[Event]]) -> dict[str, str]:

@@ -8,7 +8,7 @@ from foundation_lab.simulation.engine import Simulation
 from foundation_lab.units.quantities import plain
 
 
-class Seen(msgspec.Struct, frozen=True):
+class ServiceAtMark(msgspec.Struct, frozen=True):
     """The state of a service at a mark; `health` is by its state, not by its last health check."""
 
     up: bool
@@ -28,7 +28,7 @@ class Mark(msgspec.Struct, frozen=True):
 
     sequence: int
     time: float
-    services: dict[tuple[str, str], Seen]
+    services: dict[tuple[str, str], ServiceAtMark]
     sim: Simulation
 
 
@@ -53,7 +53,7 @@ def mark(sim: Simulation) -> Mark:
         sim.telemetry.sequence,
         float(sim.now),
         {
-            key: Seen(one.up, str(one.health()), one.restart_count)
+            key: ServiceAtMark(one.up, str(one.health()), one.restart_count)
             for key, one in sim.components.items()
             if isinstance(one, Service)
         },

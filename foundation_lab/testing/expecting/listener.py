@@ -18,9 +18,9 @@ from foundation_lab.testing.enum_trial import EnumTrial
 from foundation_lab.testing.expecting.history import sequence_at
 from foundation_lab.testing.expecting.pending import attempt
 from foundation_lab.testing.past_events import past_records, timed_in_test
-from foundation_lab.testing.vacuity.activity import Period, unstarted_calls
+from foundation_lab.testing.vacuity.activity import ListeningTime, unstarted_calls
 from foundation_lab.testing.vacuity.guard import warn_if_vacuous
-from foundation_lab.testing.vacuity.subject import Subject
+from foundation_lab.testing.vacuity.subject import CheckedRun
 from foundation_lab.testing.vacuity.vacuous import warn_of
 
 if TYPE_CHECKING:
@@ -31,7 +31,7 @@ if TYPE_CHECKING:
     from foundation_lab.telemetry.record import Record
     from foundation_lab.testing.expecting.expected_event import Wanted
     from foundation_lab.testing.expecting.history import Mark
-    from foundation_lab.testing.vacuity.repairs.repair import Call
+    from foundation_lab.testing.vacuity.repairs.repair import FilterCall
 
 
 class Listener:
@@ -73,7 +73,7 @@ class Listener:
         self._attempt = attempt()
         self._broken: Exception | None = None
         self._pauses = 0
-        self._period: Period | None = None
+        self._period: ListeningTime | None = None
         self._blocks_its_loop = False
         self._following = ExitStack()
         self._stray: str | None = None
@@ -92,7 +92,7 @@ class Listener:
         self.since = self._sim.telemetry.sequence
         self._pauses = self._sim.telemetry.pauses
         if self.passes_on_absence and self._mark is None:
-            self._period = Period(self._sim, self._application)
+            self._period = ListeningTime(self._sim, self._application)
         self._attach()
         if self._mark is not None:
             self._read_past_events(self._mark)
@@ -149,7 +149,7 @@ class Listener:
         raise NotImplementedError
 
     @property
-    def _as_written(self) -> Call:
+    def _as_written(self) -> FilterCall:
         """The call without its filter, for a corrected line."""
         raise NotImplementedError
 
@@ -175,7 +175,7 @@ class Listener:
 
     def _warn_if_vacuous(self, idle: str | None, short: str | None = None) -> bool:
         """Warn if no event could have matched; arguments and result are as in `warn_if_vacuous`."""
-        subject = Subject(self._sim, self.since)
+        subject = CheckedRun(self._sim, self.since)
         return warn_if_vacuous(self, subject, self._wanted, idle, short, call=self._as_written)
 
     def _doubt(self, *, has_waited: bool = True) -> Doubt | None:
@@ -221,7 +221,7 @@ class Listener:
         def is_heard(name: str) -> bool:
             return self.listens_to_all or any(each.matches_name(name) for each in self._wanted)
 
-        trial = EnumTrial(self._wanted, Subject(self._sim).object_fields)
+        trial = EnumTrial(self._wanted, CheckedRun(self._sim).object_fields)
         past = past_records(self._sim, is_heard, since=mark, before=self.since)
         for record in past:
             self._take(trial.restored(record))

@@ -137,7 +137,7 @@ class Beginning(msgspec.Struct, frozen=True):
         return [record for record in self.taken if record is not None]
 
 
-class Search:
+class StepSearch:
     """Searches a stream of records for the steps of a sequence.
 
     Args:

@@ -28,8 +28,8 @@ from bisect import bisect_left
 from typing import TYPE_CHECKING, Any, Final, Literal
 
 from foundation_lab.testing.histories.models.model import IMPOSSIBLE, Move
-from foundation_lab.testing.histories.operations import Operation, Pool
-from foundation_lab.testing.histories.search import Budget, OverBudget, repair
+from foundation_lab.testing.histories.operations import Operation, OptionalPool
+from foundation_lab.testing.histories.search import OverBudget, StepBudget, repair
 
 if TYPE_CHECKING:
     from foundation_lab.testing.histories.models.model import Model
@@ -61,8 +61,8 @@ class Checker:
         self.verdict: Verdict = "linearizable"
         self.operations: list[Operation] = []
         self.order: list[Move] = []
-        self.pool = Pool()
-        self._budget = Budget(budget)
+        self.pool = OptionalPool()
+        self._budget = StepBudget(budget)
         self._income = budget / OPERATIONS_PER_BUDGET
 
     @property

@@ -13,8 +13,15 @@ from operator import attrgetter
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from foundation_lab.testing.histories.models.model import NOTHING
-from foundation_lab.testing.histories.operations import Operation, Pool
-from foundation_lab.testing.histories.search import Budget, Mode, OverBudget, Repair, Search, repair
+from foundation_lab.testing.histories.operations import Operation, OptionalPool
+from foundation_lab.testing.histories.search import (
+    Mode,
+    OrderSearch,
+    OverBudget,
+    RepairedOrder,
+    StepBudget,
+    repair,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
@@ -130,9 +137,9 @@ class _Trials:
         self, culprit: Operation, earlier: list[Operation]
     ) -> tuple[list[Any], bool]:
         """Return the results with which an operation has an order, and whether these are all."""
-        checker, budget = self.checker, Budget(self.steps)
+        checker, budget = self.checker, StepBudget(self.steps)
         pool = self._pool([*earlier, culprit], self._unfailed())
-        search = Search(
+        search = OrderSearch(
             checker.model, pool, budget, [*earlier, culprit], checker.model.initial, probe=culprit
         )
         search.attempt(Mode.REUSING, int(self.steps) // 2)  # it meets every possible result
@@ -170,9 +177,11 @@ class _Trials:
         except OverBudget:
             return False
 
-    def _order(self, required: Sequence[Operation], allowed: Iterable[Operation]) -> Repair | None:
+    def _order(
+        self, required: Sequence[Operation], allowed: Iterable[Operation]
+    ) -> RepairedOrder | None:
         steps = self.steps * _SHARE_OF_A_TRIAL
-        budget = Budget(steps)
+        budget = StepBudget(steps)
         try:
             budget.spend(len(self.checker.operations) // 10)
             pool = self._pool(required, allowed)
@@ -184,6 +193,6 @@ class _Trials:
         return (each for each in self.checker.operations if not each.has_failed)
 
     @staticmethod
-    def _pool(required: Sequence[Operation], allowed: Iterable[Operation]) -> Pool:
+    def _pool(required: Sequence[Operation], allowed: Iterable[Operation]) -> OptionalPool:
         fixed = set(required)
-        return Pool(each for each in allowed if each not in fixed)
+        return OptionalPool(each for each in allowed if each not in fixed)

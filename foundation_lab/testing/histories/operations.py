@@ -57,7 +57,7 @@ class Operation:
     has_failed: bool = False
 
 
-class Pool:
+class OptionalPool:
     """The *optional* operations: those that are open or of unknown outcome, except reads.
 
     They have no deadline, so among those of one kind the earliest can stand in for any other. An
@@ -134,7 +134,7 @@ class Spare(NamedTuple):
         room: The most that a blind search among them should spend.
     """
 
-    pool: Pool
+    pool: OptionalPool
     spent: int
     horizon: int
     wants_all_ways: bool

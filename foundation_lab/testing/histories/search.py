@@ -34,7 +34,7 @@ if TYPE_CHECKING:
     from collections.abc import Hashable, Iterator, Sequence
 
     from foundation_lab.testing.histories.models.model import Model
-    from foundation_lab.testing.histories.operations import Operation, Pool
+    from foundation_lab.testing.histories.operations import Operation, OptionalPool
 
 _GROWTH: Final = 4
 _FIRST_WINDOW: Final = 2
@@ -47,7 +47,7 @@ class OverBudget(Exception):
 
 
 @dataclass(slots=True)
-class Budget:
+class StepBudget:
     """The number of steps that remain."""
 
     steps: float
@@ -70,7 +70,7 @@ class Mode(Enum):
     """It also forgets what is spent. A failure is a proof, but an order may be invalid."""
 
 
-class Repair(NamedTuple):
+class RepairedOrder(NamedTuple):
     """A valid order: the first `kept` moves of an earlier one, followed by `moves`."""
 
     kept: int
@@ -79,13 +79,13 @@ class Repair(NamedTuple):
 
 def repair(
     model: Model,
-    pool: Pool,
-    budget: Budget,
+    pool: OptionalPool,
+    budget: StepBudget,
     order: Sequence[Move],
     *,
     valid: int,
     new: Sequence[Operation],
-) -> Repair | None:
+) -> RepairedOrder | None:
     """Order the operations of `order` and the `new` ones; return ``None`` if that is impossible.
 
     The first `valid` moves of `order` are still right, and it mostly suffices to reorder the last
@@ -96,17 +96,17 @@ def repair(
         OverBudget: The question is undecided.
     """
     unplaced = len(order) - valid + len(new)
-    windows: dict[int, Search] = {}  # by the moves that they keep, the narrowest first
+    windows: dict[int, OrderSearch] = {}  # by the moves that they keep, the narrowest first
     depth, steps = _FIRST_WINDOW, _STEPS_PER_OPERATION * (unplaced + _FIRST_WINDOW)
     while True:
         if (kept := max(valid - depth, 0)) not in windows:
             state, spent = order[kept - 1][1:] if kept else (model.initial, 0)
             operations = [*(move.operation for move in order[kept:]), *new]
-            windows[kept] = Search(model, pool, budget, operations, state, spent)
+            windows[kept] = OrderSearch(model, pool, budget, operations, state, spent)
             windows[kept].room += (order[-1].spent & ~spent).bit_count() if order else 0
         for kept, search in list(windows.items()):
             if (moves := search.run(steps)) is not None:
-                return Repair(kept, moves)
+                return RepairedOrder(kept, moves)
             if search.is_complete and not kept:
                 return None
             if search.is_complete:
@@ -115,7 +115,7 @@ def repair(
 
 
 @dataclass
-class Search:
+class OrderSearch:
     """The search for an order of some completed operations, from a `state` and what is `spent`.
 
     Attributes:
@@ -126,8 +126,8 @@ class Search:
     """
 
     model: Model
-    pool: Pool
-    budget: Budget
+    pool: OptionalPool
+    budget: StepBudget
     operations: Sequence[Operation]
     state: Any
     spent: int = 0

@@ -14,8 +14,8 @@ from foundation_lab.testing.expecting.expected_event import Wanted
 from foundation_lab.testing.formatting import describe_record
 from foundation_lab.testing.monitoring.open_cases import OpenCases, as_key
 from foundation_lab.testing.vacuity.guard import warn_if_exceptions_escape, warn_if_vacuous
-from foundation_lab.testing.vacuity.repairs.repair import Call
-from foundation_lab.testing.vacuity.subject import Subject
+from foundation_lab.testing.vacuity.repairs.repair import FilterCall
+from foundation_lab.testing.vacuity.subject import CheckedRun
 from foundation_lab.testing.vacuity.vacuous import VacuousWait, warn_of_vacuous_check
 from foundation_lab.units.instants import passed
 
@@ -107,7 +107,7 @@ class Machine:
 
     time_limit = math.inf
     only_forbids = True
-    _call = Call("step")
+    _call = FilterCall("step")
 
     def __init__(self, property_: Property, start: float) -> None:
         self.why = ""
@@ -135,7 +135,7 @@ class Machine:
         """Return the events whose absence may be all that lets the property hold."""
         return () if self.why or self._hits else self._property.wanted
 
-    def guard(self, subject: Subject, idle: str | None, short: str | None = None) -> bool:
+    def guard(self, subject: CheckedRun, idle: str | None, short: str | None = None) -> bool:
         """Warn if the property could not have been violated, as `warn_if_vacuous` does."""
         return warn_if_vacuous(f"'{self}'", subject, self.absent(), idle, short, call=self._call)
 
@@ -179,7 +179,7 @@ class Always(Machine):
             return ()
         return (msgspec.structs.replace(wanted, fields=predicates),)
 
-    def guard(self, subject: Subject, idle: str | None, short: str | None = None) -> bool:
+    def guard(self, subject: CheckedRun, idle: str | None, short: str | None = None) -> bool:
         """Warn if the rule missed its events. Its fields are demands, so they are not repaired."""
         (rule,), name = self._property.wanted, f"'{self}'"
         if warn_if_vacuous(name, subject, self.absent(), idle, short):
@@ -189,7 +189,7 @@ class Always(Machine):
         if not self._hits:
             demands = rule.fields | ({"where": rule.where} if rule.where else {})
             event = msgspec.structs.replace(rule, fields={}, where=None)
-            return warn_if_vacuous(name, subject, [event], call=Call("always", demands))
+            return warn_if_vacuous(name, subject, [event], call=FilterCall("always", demands))
         return False
 
     def _take(self, record: Record) -> None:
@@ -205,7 +205,7 @@ class Always(Machine):
 class Never(Machine):
     """The event is never emitted."""
 
-    _call = Call("never")
+    _call = FilterCall("never")
 
     def _take(self, record: Record) -> None:
         if self._property.wanted[0].matches(record):
@@ -340,7 +340,7 @@ class LeadsTo(Machine):
         due = violated.counterexample[0].time + self.time_limit
         return due if due <= end else None
 
-    def guard(self, subject: Subject, idle: str | None, short: str | None = None) -> bool:
+    def guard(self, subject: CheckedRun, idle: str | None, short: str | None = None) -> bool:
         """Also warn in strict mode of open cases, unless a model was cut off under load."""
         if super().guard(subject, idle, short):
             return True

@@ -35,7 +35,7 @@ _STATE_CHANGE: Final = "foundation.mabeam.agent.state_change"
 _NAMES: Final = (_SENT, _RECEIVED, _HANDLED, _DROPPED, _STATE_CHANGE)
 
 
-class Traffic(NamedTuple):
+class AgentTraffic(NamedTuple):
     """What the agents of a run did.
 
     Attributes:
@@ -47,14 +47,14 @@ class Traffic(NamedTuple):
     causes: Mapping[int, int | None]
 
     @classmethod
-    def of_simulation(cls, sim: Simulation) -> Traffic:
+    def of_simulation(cls, sim: Simulation) -> AgentTraffic:
         """Return the traffic of a simulation so far."""
         if sim.keep != "events" or not past_records(sim, _SENT.__eq__, most=1):
             return cls([], {})
         return cls(past_records(sim, _NAMES.__contains__), causes(sim))
 
     @classmethod
-    def of_recording(cls, recording: Recording) -> Traffic:
+    def of_recording(cls, recording: Recording) -> AgentTraffic:
         """Return the traffic of a recorded run."""
         if _SENT not in recording.counts:
             return cls([], {})
@@ -72,7 +72,7 @@ class _Message:
     is_dropped: bool = False
 
 
-def message_history(traffic: Traffic, events: Sequence[Record]) -> list[str]:
+def message_history(traffic: AgentTraffic, events: Sequence[Record]) -> list[str]:
     """Return the messages that the agents knew of when they emitted some events, one per line.
 
     These are the messages that each agent had read, and those that their senders had read before.
@@ -117,7 +117,7 @@ def _messages(events: Sequence[Record]) -> dict[str, _Message]:
     return messages
 
 
-def _horizon(traffic: Traffic, events: Sequence[Record]) -> dict[str, int]:
+def _horizon(traffic: AgentTraffic, events: Sequence[Record]) -> dict[str, int]:
     """Return the sequence number of each agent's last event among `events`."""
     receivers = {one.sequence: one["to"] for one in traffic.events if one.name == _RECEIVED}
     horizon: dict[str, int] = {}

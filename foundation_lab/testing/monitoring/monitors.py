@@ -24,12 +24,16 @@ from foundation_lab.testing.expecting.pending import attempt, gather, is_kept, k
 from foundation_lab.testing.formatting import record_lines
 from foundation_lab.testing.monitoring.counterexamples import breach_of
 from foundation_lab.testing.monitoring.machines import Never
-from foundation_lab.testing.monitoring.message_history import Traffic, message_history
+from foundation_lab.testing.monitoring.message_history import AgentTraffic, message_history
 from foundation_lab.testing.monitoring.properties import as_property
 from foundation_lab.testing.past_events import now_in_test, timed_in_test
-from foundation_lab.testing.vacuity.activity import Period, warn_of_stopped_threads, why_too_early
+from foundation_lab.testing.vacuity.activity import (
+    ListeningTime,
+    warn_of_stopped_threads,
+    why_too_early,
+)
 from foundation_lab.testing.vacuity.dead_work import question_absence
-from foundation_lab.testing.vacuity.subject import Subject
+from foundation_lab.testing.vacuity.subject import CheckedRun
 from foundation_lab.testing.vacuity.vacuous import VacuousWait, warn_of, warn_of_vacuous_check
 from foundation_lab.units.quantities import seconds as length_of_time
 
@@ -54,7 +58,7 @@ class Judgement(list["Verdict"]):  # noqa: PLW1641  (a list has no hash)
         verdicts: list[Verdict],
         seed: int,
         describe_simulation: Callable[[], list[str]],
-        traffic: Callable[[], Traffic],
+        traffic: Callable[[], AgentTraffic],
     ) -> None:
         super().__init__(verdicts)
         self.seed = seed
@@ -140,7 +144,7 @@ class Monitor:
         self._last: list[Verdict] | None = None  # the verdicts at the time of `detach`
         self._gathered = False
         self._is_in_block = False
-        self._period: Period | None = None
+        self._period: ListeningTime | None = None
         self._stopwatch: Stopwatch | None = None
         self._receiving = ExitStack()
 
@@ -158,7 +162,7 @@ class Monitor:
         if any(one.begin(0.0).time_limit < math.inf for one in self._properties):
             self._stopwatch = Stopwatch(self._sim)
         self._machines = [one.begin(now_in_test(self._sim)) for one in self._properties]
-        self._period = Period(self._sim)
+        self._period = ListeningTime(self._sim)
         telemetry = self._sim.telemetry
         self._since = telemetry.sequence
         self._id = free_id(telemetry, "monitor")
@@ -212,7 +216,7 @@ class Monitor:
         self.verdicts().check()
         if self._is_attached and not is_kept(self._sim) and not self._is_in_block:
             idle = self._period.why_idle() if self._period else None
-            subject = Subject(self._sim, self._since)
+            subject = CheckedRun(self._sim, self._since)
             for machine in self._machines:  # it may never be detached
                 if not machine.guard(subject, idle):
                     warn_of_stopped_threads(f"'{machine}'", self._sim, machine.absent())
@@ -344,7 +348,7 @@ class Monitor:
     def _guard(self, idle: str | None) -> None:
         """Warn at the end of the properties that hold, but could not have been violated."""
         verdicts, end = self._verdicts(), now_in_test(self._sim)
-        subject = Subject(self._sim, self._since)
+        subject = CheckedRun(self._sim, self._since)
         for one, machine, verdict in zip(self._properties, self._machines, verdicts, strict=True):
             name, absent = f"'{machine}'", machine.absent()
             if not verdict.holds or machine.guard(subject, idle, machine.why_too_short(end)):
@@ -385,7 +389,7 @@ class Monitor:
             verdicts,
             sim.seed,
             lambda: describe_simulation(sim),
-            lambda: Traffic.of_simulation(sim),
+            lambda: AgentTraffic.of_simulation(sim),
         )
 
     def _handle(self, record: Record) -> None:
@@ -486,7 +490,7 @@ def judge(
     machines = [one.begin(begin) for one in checked]
     tests = [wanted.matches_name for one in checked for wanted in one.wanted]
     names = [StoredName(name) for name in recording.counts if any(test(name) for test in tests)]
-    subject = Subject(recording)
+    subject = CheckedRun(recording)
     trials = [
         EnumTrial(one.wanted, subject.object_fields, getattr(given, "is_broken", None))
         for one, given in zip(checked, properties, strict=True)
@@ -505,7 +509,7 @@ def judge(
             is_violated = partial(_is_violated, one, begin, facts.until)
             trial.warn_if_members_fail(f"'{one}'", partial(records, recording, names), is_violated)
     judgement = Judgement(
-        verdicts, facts.seed, lambda: about, lambda: Traffic.of_recording(recording)
+        verdicts, facts.seed, lambda: about, lambda: AgentTraffic.of_recording(recording)
     )
     judgement._is_unread = not is_gathered
     return judgement

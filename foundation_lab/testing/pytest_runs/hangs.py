@@ -37,7 +37,7 @@ MOST_WAITS: Final = 5000
 with thousands of tasks and timeouts does not take quadratic time."""
 
 
-class Wait(NamedTuple):
+class WaitSite(NamedTuple):
     """Where a task or a thread waits: its innermost calls, and the last one's place and source."""
 
     actor: str
@@ -46,7 +46,7 @@ class Wait(NamedTuple):
     source: str
 
     @classmethod
-    def of(cls, actor: str, frames: list[FrameType]) -> Wait:
+    def of(cls, actor: str, frames: list[FrameType]) -> WaitSite:
         """Return the wait in some frames, of which the outermost comes first."""
         if not frames:
             return cls(actor, "asyncio", "", "")
@@ -59,7 +59,7 @@ class Hang(NamedTuple):
     """The waits at a virtual time."""
 
     time: float
-    waits: list[Wait]
+    waits: list[WaitSite]
 
 
 class HangWatch:
@@ -147,12 +147,12 @@ def is_limit(handle: Any) -> bool:
     return getattr(handle._callback, "__qualname__", None) in LIMITS
 
 
-def waits_of_tasks(loop: VirtualLoop) -> list[Wait]:
+def waits_of_tasks(loop: VirtualLoop) -> list[WaitSite]:
     """Return where the tasks of a loop wait."""
-    return [Wait.of(task.get_name(), waiting_frames(task)) for task in loop.pending_tasks()]
+    return [WaitSite.of(task.get_name(), waiting_frames(task)) for task in loop.pending_tasks()]
 
 
-def waits_of_threads(*, only_daemons: bool = False) -> list[Wait]:
+def waits_of_threads(*, only_daemons: bool = False) -> list[WaitSite]:
     """Return where the virtual threads wait, except for those outside of the code under test."""
     scheduler = VirtualLock.scheduler
     waits = []
@@ -162,11 +162,11 @@ def waits_of_threads(*, only_daemons: bool = False) -> list[Wait]:
         stack = [] if innermost is None else [frame for frame, _ in walk_stack(innermost)]
         frames = [frame for frame in reversed(stack) if is_under_test(frame.f_code.co_filename)]
         if frames and (process.daemon or not only_daemons):
-            waits.append(Wait.of(process.name, frames))
+            waits.append(WaitSite.of(process.name, frames))
     return waits
 
 
-def waits_at(error: BaseException, hang: Hang | None) -> list[Wait]:
+def waits_at(error: BaseException, hang: Hang | None) -> list[WaitSite]:
     """Return the waits that may explain the exception of a test that has just failed.
 
     These are the waits of tasks at the last limit if the test has timed out or never ends, and

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from foundation_lab.simulation.engine import Simulation
     from foundation_lab.testing.pytest_runs.hangs import HangWatch
     from foundation_lab.testing.pytest_runs.plan import Plan
-    from foundation_lab.testing.races.run import Run
+    from foundation_lab.testing.races.run import DisturbedRun
     from foundation_lab.testing.trials.trial import Trial
 
 
@@ -283,7 +283,7 @@ class Bench:
     notes: list[tuple[str, str]] = field(default_factory=list)
     is_a_round: bool = False
     has_own_clock: bool = False
-    run: Run | None = None
+    run: DisturbedRun | None = None
     clock: Simulation | None = None
     report_count: int = 0
 

@@ -13,8 +13,8 @@ from foundation_lab.testing.trials.points import SKIP, Point, Site
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection
 
-    from foundation_lab.testing.races.failures import Failure
-    from foundation_lab.testing.races.run import Outcome, Survey, Taken
+    from foundation_lab.testing.races.failures import RunFailure
+    from foundation_lab.testing.races.run import Outcome, RunSurvey, Taken
 
 PAUSES: Final = frozenset({"stall", "nap", "delay"})
 """The kinds of disturbance that only take time."""
@@ -60,7 +60,7 @@ FREE_THREADING: Final = (
 )
 
 
-class Doubt(NamedTuple):
+class Excuse(NamedTuple):
     """Why a failure may be no bug.
 
     Attributes:
@@ -80,11 +80,13 @@ class Controls:
         outcome_with: Returns the outcome of a run with disturbances at some points.
     """
 
-    def __init__(self, plain: Survey, outcome_with: Callable[[tuple[Point, ...]], Outcome]) -> None:
+    def __init__(
+        self, plain: RunSurvey, outcome_with: Callable[[tuple[Point, ...]], Outcome]
+    ) -> None:
         self._plain = plain
         self._outcome_with = outcome_with
 
-    def is_only_the_fault(self, failure: Failure, outcome: Outcome) -> bool:
+    def is_only_the_fault(self, failure: RunFailure, outcome: Outcome) -> bool:
         """Return whether a failure is the right answer of correct code to the injected faults."""
         return self._assumes_sound_connections(outcome) or self._gives_up(failure, outcome)
 
@@ -101,7 +103,7 @@ class Controls:
         passed = sum(control.failure is None for control in controls)
         return any(control.is_excused for control in controls) and 2 * passed <= len(controls)
 
-    def _gives_up(self, failure: Failure, outcome: Outcome) -> bool:
+    def _gives_up(self, failure: RunFailure, outcome: Outcome) -> bool:
         """Return whether a failure needs several faults because they use up all attempts.
 
         Then a function that waits for the limited work raises an error of its own, or the test
@@ -120,32 +122,32 @@ class Controls:
         outage = self._outcome_with(tuple(refusal._replace(nth=nth) for nth in attempts))
         return failure.is_like(outage.failure) and outage.message == outcome.message
 
-    def doubt(self, failure: Failure, outcome: Outcome) -> Doubt | None:
+    def doubt(self, failure: RunFailure, outcome: Outcome) -> Excuse | None:
         """Return what a failure needs, if that may be only a slow machine or free threading."""
         kinds = {point.kind for point in outcome.points}
         if kinds <= PAUSES:
             is_slowness = self._is_only_late(failure, outcome)
             note = SLOW_MACHINE if is_slowness else BUSY_MACHINE
-            return Doubt(note.format(kinds=sorted(kinds | {"stall", "nap"})), is_slowness)
+            return Excuse(note.format(kinds=sorted(kinds | {"stall", "nap"})), is_slowness)
         if not failure.is_hang:
             line = _repeated_limit(outcome)
             if line is not None and self._needs_the_work(outcome.taken[0], len(outcome.points)):
                 often = (
                     f"expired {len(outcome.points)} times for one task, possibly on every attempt"
                 )
-                return Doubt(ASSUMED_LIMIT.format(line=line, how=often), _is_a_complaint(failure))
+                return Excuse(ASSUMED_LIMIT.format(line=line, how=often), _is_a_complaint(failure))
             for taken in outcome.taken:
                 if taken.point.kind == "expire" and (reliance := self._reliance(failure, taken)):
                     note = ASSUMED_LIMIT.format(line=taken.subject[1], how=reliance)
-                    return Doubt(note, self._is_only_the_limit(failure, taken))
+                    return Excuse(note, self._is_only_the_limit(failure, taken))
             may_be_late = kinds <= PAUSES | {"hold"} and not self._has_waited_in_vain(outcome)
             if may_be_late and self._needs_only_a_late_thread(failure, "hold"):
-                return Doubt(LATE_THREAD, _is_a_complaint(failure))
+                return Excuse(LATE_THREAD, _is_a_complaint(failure))
         if outcome.beyond_the_gil:
-            return Doubt(FREE_THREADING.format(lines=" and ".join(outcome.beyond_the_gil)))
+            return Excuse(FREE_THREADING.format(lines=" and ".join(outcome.beyond_the_gil)))
         return None
 
-    def _is_only_late(self, failure: Failure, outcome: Outcome) -> bool:
+    def _is_only_late(self, failure: RunFailure, outcome: Outcome) -> bool:
         """Return whether pauses have only made the test miss a time that it expects.
 
         That is not so if the code crashes, if it is stuck for longer than the pauses explain, or if
@@ -163,7 +165,7 @@ class Controls:
         """Return whether a run took longer than its pauses explain, as after a lost wake-up."""
         return outcome.elapsed - self._plain.outcome.elapsed > LONGEST_DELAY
 
-    def _may_nap_anywhere(self, failure: Failure, nap: Taken) -> bool:
+    def _may_nap_anywhere(self, failure: RunFailure, nap: Taken) -> bool:
         """Return whether a nap is between the test's own lines, or need not be where it is."""
         if nap.actor == "main" and _file_of(nap.subject[1]) == _file_of(failure.line):
             return True
@@ -173,7 +175,7 @@ class Controls:
         controls = self._sample([point for point, (_, actor) in offered if actor == nap.actor])
         return 2 * sum(failure.is_like(control.finding) for control in controls) > len(controls)
 
-    def _is_only_the_limit(self, failure: Failure, expiry: Taken) -> bool:
+    def _is_only_the_limit(self, failure: RunFailure, expiry: Taken) -> bool:
         """Return whether a test that relies on a limit fails of its expiry, and of no bug.
 
         It must fail in the same way if the limited work does not even begin, or else with the
@@ -190,7 +192,7 @@ class Controls:
         is_uncaught = is_of_a_helper and without is not None and without.error == "TimeoutError"
         return _is_a_complaint(failure) and (failure.is_like(without) or is_uncaught)
 
-    def _reliance(self, failure: Failure, expiry: Taken) -> str | None:
+    def _reliance(self, failure: RunFailure, expiry: Taken) -> str | None:
         """Return the evidence that the test relies on when a limit expires, if there is any.
 
         Such a test also fails without the limited work and if the limit expires at once, and either
@@ -223,7 +225,7 @@ class Controls:
         site = Site(SKIP, expiry.subject[1:], expiry.actor)
         return self._outcome_with(tuple(Point(site.name, nth + 1) for nth in range(times)))
 
-    def _needs_only_a_late_thread(self, failure: Failure, kind: str) -> bool:
+    def _needs_only_a_late_thread(self, failure: RunFailure, kind: str) -> bool:
         """Return whether the test also fails with a hold or a nap before a thread's first line."""
         first_lines = self._plain.first_lines
         controls = self._sample(
@@ -252,7 +254,7 @@ class Controls:
         return [self._outcome_with((point,)) for point in points[:: max(distance, 1)]]
 
 
-def _is_a_complaint(failure: Failure) -> bool:
+def _is_a_complaint(failure: RunFailure) -> bool:
     """Return whether the test has not got what it expects, as opposed to a crash of the code.
 
     An assertion counts as a crash unless it is in a test, or in a file that is named after tests.

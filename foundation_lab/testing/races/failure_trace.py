@@ -11,7 +11,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
     from types import CodeType
 
-    from foundation_lab.testing.pytest_runs.hangs import Wait
+    from foundation_lab.testing.pytest_runs.hangs import WaitSite
 
 BEFORE: Final = 3
 """Steps shown before a marked one."""
@@ -49,7 +49,7 @@ class ThreadLine(NamedTuple):
         return self.owner is held.owner or self.owner is held.caller
 
 
-class Step(NamedTuple):
+class StoryStep(NamedTuple):
     """A line of a story.
 
     Attributes:
@@ -69,7 +69,7 @@ class Step(NamedTuple):
     line: ThreadLine | None = None
 
 
-def short_story(steps: list[Step]) -> list[str]:
+def short_story(steps: list[StoryStep]) -> list[str]:
     """Return the steps around the marked ones, and both sides of each hold of a thread."""
     of_loops = [index for index, step in enumerate(steps) if step.line is None or step.mark != " "]
     shown: set[int] = set()
@@ -89,14 +89,14 @@ def short_story(steps: list[Step]) -> list[str]:
     return lines
 
 
-def _is_missed(hidden: Step, following: Step) -> bool:
+def _is_missed(hidden: StoryStep, following: StoryStep) -> bool:
     """Return whether a hidden step leaves a gap; a thread's lines on other objects leave none."""
     if hidden.line is None:
         return True
     return following.line is not None and hidden.line.owner is following.line.owner
 
 
-def _both_sides(steps: list[Step], hold: int) -> list[int]:
+def _both_sides(steps: list[StoryStep], hold: int) -> list[int]:
     """Return the held thread's steps around a hold, and those of others on the same things."""
     lines = {index: step.line for index, step in enumerate(steps) if step.line is not None}
     held = lines[hold]
@@ -127,7 +127,7 @@ def _weight(line: ThreadLine, held: ThreadLine, things: set[str]) -> int:
     return sum(signs) + (changes_a_thing and is_nearby)
 
 
-def wait_lines(waits: list[Wait]) -> Iterator[str]:
+def wait_lines(waits: list[WaitSite]) -> Iterator[str]:
     """Yield a line for each place at which tasks or threads wait."""
     actors: dict[tuple[str, str], list[str]] = {}
     for wait in waits:

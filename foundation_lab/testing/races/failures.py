@@ -21,7 +21,7 @@ _CONNECTION_WORDS: Final = ("connect", "closed", "broken", "network", "transport
 """Parts of the names of the classes with which libraries report a broken connection."""
 
 
-class Failure(NamedTuple):
+class RunFailure(NamedTuple):
     """How a run failed. Runs with equal failures are one group.
 
     Attributes:
@@ -41,7 +41,7 @@ class Failure(NamedTuple):
     waits: frozenset[str] = frozenset()
 
     @classmethod
-    def of(cls, error: BaseException, hang: Hang | None) -> Failure:
+    def of(cls, error: BaseException, hang: Hang | None) -> RunFailure:
         """Return the failure for an exception, given the waits at the last limit that ran out."""
         while isinstance(error, BaseExceptionGroup):
             error = error.exceptions[0]
@@ -56,7 +56,7 @@ class Failure(NamedTuple):
             return failure._replace(is_hang=True, waits=frozenset(one.place for one in hang.waits))
         return failure._replace(is_hang=isinstance(error, DeadlockError | LivelockError))
 
-    def is_like(self, other: Failure | None) -> bool:
+    def is_like(self, other: RunFailure | None) -> bool:
         """Return whether another failure has the same error at the same line."""
         return other is not None and (self.error, self.line) == (other.error, other.line)
 

@@ -19,14 +19,14 @@ if TYPE_CHECKING:
     from collections.abc import Collection, Iterator
     from types import FrameType
 
-    from foundation_lab.testing.races.run import Survey
+    from foundation_lab.testing.races.run import RunSurvey
     from foundation_lab.testing.races.tracing import Monitoring
     from foundation_lab.virtual_runtime.asyncio_loop.loop import VirtualLoop
     from foundation_lab.virtual_runtime.tasks.handles import TimerHandle
 
 
 def used_up(
-    first: Survey, repeated: Survey, without: Collection[str]
+    first: RunSurvey, repeated: RunSurvey, without: Collection[str]
 ) -> tuple[set[object], set[object]]:
     """Return the situations that a first run offers more often than a repeated one, and the rest.
 
@@ -37,7 +37,7 @@ def used_up(
     return {*new}, {*(offers.keys() - new)}
 
 
-def _offers(run: Survey) -> Counter[tuple[str, tuple[object, ...]]]:
+def _offers(run: RunSurvey) -> Counter[tuple[str, tuple[object, ...]]]:
     offers: Counter[tuple[str, tuple[object, ...]]] = Counter()
     for site in run.sites.values():
         offers[site.kind, site.place] += site.offers

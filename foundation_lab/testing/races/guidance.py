@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     import random
     from collections.abc import Collection
 
-    from foundation_lab.testing.races.run import Survey, Taken
+    from foundation_lab.testing.races.run import RunSurvey, Taken
     from foundation_lab.testing.trials.points import Site
 
 DEPTH: Final = 3
@@ -148,7 +148,7 @@ class Guidance:
         self._set_price(situation)
         return (*option.earlier, Point(option.site, nth))
 
-    def learn(self, run: Survey) -> None:
+    def learn(self, run: RunSurvey) -> None:
         """Add the points of a run that has passed."""
         earlier, has_failed = run.outcome.points, run.outcome.failure is not None
         if earlier:

@@ -22,7 +22,7 @@ from foundation_lab.testing.pytest_runs.repetitions import (
     set_up_again,
 )
 from foundation_lab.testing.pytest_runs.sweeps import finish, swept, tear_down
-from foundation_lab.testing.races.failures import Failure
+from foundation_lab.testing.races.failures import RunFailure
 from foundation_lab.testing.races.guidance import Guidance
 from foundation_lab.testing.races.pacing.budget import BUDGET
 from foundation_lab.testing.races.pacing.pace import OutOfTime, pace_of
@@ -35,9 +35,9 @@ from foundation_lab.testing.races.rounds.rounds import (
     repeated,
     unheard,
 )
-from foundation_lab.testing.races.run import Survey
-from foundation_lab.testing.races.search import Finding, Result, Search, run_in_turns
-from foundation_lab.testing.races.summary import Verdict
+from foundation_lab.testing.races.run import RunSurvey
+from foundation_lab.testing.races.search import RaceFinding, RaceSearch, Result, run_in_turns
+from foundation_lab.testing.races.summary import SearchVerdict
 from foundation_lab.testing.trials.points import Point
 
 T = TypeVar("T")
@@ -142,7 +142,7 @@ class ItemSearch:
         self._pace = pace_of(item.config)
         self._rounds = Rounds.after(first, item, plan)
         self._first_use = first_use
-        self._searches: dict[Source, Search] = {}
+        self._searches: dict[Source, RaceSearch] = {}
         self._plain = plain
         self._told: dict[tuple[Source, tuple[Point, ...]], Told] = {}
         self._is_over = False
@@ -180,7 +180,7 @@ class ItemSearch:
         if results and self._is_over and not failures:
             gaps.append(first_use.gap(self._rounds.lines))
         is_exhausted = bool(results) and all(one.is_exhausted for one in results.values())
-        verdict = Verdict(
+        verdict = SearchVerdict(
             runs=self._runs,
             findings=len(failures),
             is_exhausted=is_exhausted and not (any(gaps) or first_use.may_be_used_up),
@@ -241,7 +241,7 @@ class ItemSearch:
             survey, first_use = plain.survey(), self._first_use
             rounds.lines |= survey.lines
             execute = partial(self._survey, rounds)
-            self._searches[rounds] = Search(execute, survey, guidance, plan.search)
+            self._searches[rounds] = RaceSearch(execute, survey, guidance, plan.search)
             execute = partial(self._survey, first_use)
             with self._pace.one_run(self.item.nodeid, inf):
                 of_first_use = first_use.new_search(survey, rounds.conditions, execute)
@@ -257,7 +257,7 @@ class ItemSearch:
     def _has_time(self, until: float) -> bool:
         return self._pace.now() + self.seconds_per_run < until
 
-    def _survey(self, rounds: Source, points: tuple[Point, ...]) -> Survey:
+    def _survey(self, rounds: Source, points: tuple[Point, ...]) -> RunSurvey:
         self._pace.progress.runs += not self._step
         self._step.append((rounds, points))
         return self._timed(partial(rounds.survey, points))
@@ -282,7 +282,7 @@ class ItemSearch:
                     told = self._timed(partial(rounds.tell, finding.points))
                     self._told[rounds, finding.points] = told
 
-    def _round_of(self, failures: list[tuple[Source, Finding]]) -> Round:
+    def _round_of(self, failures: list[tuple[Source, RaceFinding]]) -> Round:
         """Return the round of the first failure, with the descriptions of all."""
         untold = Told(self._plain, [], ())
         told = [self._told.get((rounds, one.points), untold) for rounds, one in failures]
@@ -301,7 +301,7 @@ class ItemSearch:
             _add_section(done, title, lines)
         return done
 
-    def _found(self) -> tuple[list[tuple[Source, Finding]], list[tuple[Source, Finding]]]:
+    def _found(self) -> tuple[list[tuple[Source, RaceFinding]], list[tuple[Source, RaceFinding]]]:
         """Return the findings that fail the test, and those that are only a warning."""
         found = _findings(self._results())
         slow = [pair for pair in found if pair[1].needs_only_slowness and not self._is_strict]
@@ -324,12 +324,12 @@ def _obstacle(item: Any, first: Round) -> str:
     return ""
 
 
-def _findings(results: dict[Source, Result]) -> list[tuple[Source, Finding]]:
+def _findings(results: dict[Source, Result]) -> list[tuple[Source, RaceFinding]]:
     """Return one finding for each failure with its rounds, the most serious first."""
     found = [
         (rounds, one) for rounds, result in results.items() for one in result.findings.values()
     ]
-    best: dict[Failure, tuple[Source, Finding]] = {}
+    best: dict[RunFailure, tuple[Source, RaceFinding]] = {}
     for rounds, finding in sorted(found, key=lambda pair: pair[1].doubt):
         best.setdefault(finding.failure, (rounds, finding))
     return list(best.values())
@@ -367,7 +367,7 @@ def _gap(rounds: Source, result: Result) -> str:
     return result.lost_run
 
 
-def _description(rounds: Source, finding: Finding, story: list[str], runs: int) -> list[str]:
+def _description(rounds: Source, finding: RaceFinding, story: list[str], runs: int) -> list[str]:
     count = f"; {finding.runs} of {runs} runs failed in this way" if finding.runs > 1 else ""
     search = "the first-use search" if isinstance(rounds, FirstUse) else "the search"
     return [

@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any, Final
 from foundation_lab.simulation.kernel.events import GONE
 from foundation_lab.simulation.kernel.frames import frames_awaiting
 from foundation_lab.testing.pytest_runs.code_under_test import is_under_test
-from foundation_lab.testing.pytest_runs.hangs import Wait, is_limit
+from foundation_lab.testing.pytest_runs.hangs import WaitSite, is_limit
 from foundation_lab.testing.trials.points import SKIP
 from foundation_lab.units.instants import passed
 from foundation_lab.virtual_runtime.asyncio_loop.loop import VirtualLoop
@@ -29,7 +29,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
     from types import FrameType
 
-    from foundation_lab.testing.races.run import Run
+    from foundation_lab.testing.races.run import DisturbedRun
 
 STALL: Final = 0.1
 """The longest stall of a loop in seconds, about that of a slow callback or a garbage collection."""
@@ -47,7 +47,7 @@ _LIMIT_LIBRARIES: Final = frozenset({"anyio", "async_timeout"})
 
 
 @dataclass(eq=False)
-class Limit:
+class UserTimeout:
     """A time limit that the user's code has set.
 
     Attributes:
@@ -84,13 +84,13 @@ class LoopDisturbances:
         waiting_lines: The lines at which tasks have waited.
     """
 
-    def __init__(self, run: Run) -> None:
+    def __init__(self, run: DisturbedRun) -> None:
         self.ran_out: set[str] = set()
         self.callers: dict[object, set[str]] = {}
         self.waiting_lines: set[str] = set()
         self._run = run
-        self._limits: list[Limit] = []
-        self._expired: list[Limit] = []
+        self._limits: list[UserTimeout] = []
+        self._expired: list[UserTimeout] = []
         self._numbers: dict[tuple[int, int], int] = {}
         self._steps: dict[VirtualLoop, tuple[Any, tuple[str, ...]]] = {}
 
@@ -109,7 +109,7 @@ class LoopDisturbances:
         if frame is not None:
             task, line = asyncio.current_task(loop), _line_of_limit(frame)
             self._skip_if_planned(handle, line, task)
-            self._limits.append(Limit(handle, task, frame, line))
+            self._limits.append(UserTimeout(handle, task, frame, line))
             if not self._run.points:  # only the plain run is asked for them
                 callers = self.callers.setdefault(line, set())
                 callers.update(caller.f_code.co_qualname for caller in _of_the_task(frame))
@@ -155,7 +155,7 @@ class LoopDisturbances:
 
     def _tell_step(self, task: Any) -> None:
         if not task.done():
-            wait = Wait.of(task.get_name(), waiting_frames(task)[-1:])
+            wait = WaitSite.of(task.get_name(), waiting_frames(task)[-1:])
             self._run.tell(wait.actor, f"waits in {wait.calls}", source=wait.source)
         elif task.cancelled():
             self._run.tell(task.get_name(), "ends, cancelled")
@@ -192,7 +192,7 @@ class LoopDisturbances:
                 # Like a timer that becomes due, it comes after the callbacks that are ready.
                 loop.call_soon(self._expire, limit, context=limit.handle._context)
 
-    def _expire(self, limit: Limit) -> None:
+    def _expire(self, limit: UserTimeout) -> None:
         handle = limit.handle
         if handle._waiter is GONE:  # the work has ended meanwhile
             return
@@ -202,7 +202,7 @@ class LoopDisturbances:
         self._expired.append(limit)
         self._run.excuse(limit.has_raised)
         if self._run.story is not None:
-            wait = Wait.of(limit.task.get_name(), waiting_frames(limit.task))
+            wait = WaitSite.of(limit.task.get_name(), waiting_frames(limit.task))
             when = " just after it was woken" if _is_woken(limit.task) else ""
             words = f"its timeout ({limit.line}) expires early{when}, in {wait.calls}"
             self._run.tell(wait.actor, words, source=wait.source, mark=">")

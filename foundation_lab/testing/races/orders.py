@@ -11,7 +11,7 @@ from foundation_lab.testing.trials.exploration import name_of
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from foundation_lab.testing.races.run import Run
+    from foundation_lab.testing.races.run import DisturbedRun
 
 MOST_OVERTAKEN = 8
 """How far back in the queue an actor may stand and still be offered the first place."""
@@ -24,7 +24,7 @@ class Overtaking:
     hardly ever swaps them, and a search reports only what production does.
     """
 
-    def __init__(self, run: Run) -> None:
+    def __init__(self, run: DisturbedRun) -> None:
         self._run = run
 
     def choose(self, actors: Sequence[object]) -> int:

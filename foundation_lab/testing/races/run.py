@@ -14,12 +14,12 @@ from foundation_lab._user_code.tracebacks import chain_of
 from foundation_lab.errors import LivelockError
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.simulation.kernel.timer import Timer
-from foundation_lab.testing.pytest_runs.hangs import HangWatch, Wait, waits_at
+from foundation_lab.testing.pytest_runs.hangs import HangWatch, WaitSite, waits_at
 from foundation_lab.testing.races.accesses import Traits
-from foundation_lab.testing.races.failure_trace import Step, ThreadLine
+from foundation_lab.testing.races.failure_trace import StoryStep, ThreadLine
 from foundation_lab.testing.races.failures import (
     CONNECTION_FAULTS,
-    Failure,
+    RunFailure,
     reports_broken_connection,
 )
 from foundation_lab.testing.races.loops import LoopDisturbances
@@ -64,7 +64,7 @@ class Outcome(NamedTuple):
     """
 
     taken: tuple[Taken, ...]
-    failure: Failure | None
+    failure: RunFailure | None
     message: str
     is_excused: bool
     has_cut_work_short: bool
@@ -77,19 +77,19 @@ class Outcome(NamedTuple):
         return tuple(one.point for one in self.taken)
 
     @property
-    def finding(self) -> Failure | None:
+    def finding(self) -> RunFailure | None:
         """The failure, unless it is excused."""
         return None if self.is_excused else self.failure
 
 
-class Survey(NamedTuple):
+class RunSurvey(NamedTuple):
     """All that a search learns from a run. It refers to no object of the run, and can be pickled.
 
     Attributes:
         outcome: The result.
         is_as_planned: Whether exactly the planned disturbances have happened, in their order.
         sites: The sites that were offered, by kind, place and actor.
-        takes_time: See `Run.takes_time`.
+        takes_time: See `DisturbedRun.takes_time`.
         repeated_lines: The lines of threads that have run more than once.
         common_lines: The lines that several threads have run.
         traits: Those of the lines of threads by their places, if the lines were read.
@@ -97,7 +97,7 @@ class Survey(NamedTuple):
         ran_out: The lines of the limits that ran out in full.
         callers: For each line that has set a limit, the functions that were running then.
         lines: The lines that threads have run, and those at which tasks have waited.
-        unhandled_classes: See `Run.unhandled_classes`.
+        unhandled_classes: See `DisturbedRun.unhandled_classes`.
     """
 
     outcome: Outcome
@@ -137,7 +137,7 @@ class Conditions(NamedTuple):
     mark: FirstUseMark | None = None
 
 
-class Run(HangWatch):
+class DisturbedRun(HangWatch):
     """The `Disturber` of one run. It disturbs the planned points, and lists all that are offered.
 
     Args:
@@ -172,10 +172,10 @@ class Run(HangWatch):
         self.sites: dict[tuple[str, tuple[object, ...], str], Site] = {}
         self.taken: list[Taken] = []
         self.steps = 0
-        self.story: list[Step] | None = [] if tells else None
+        self.story: list[StoryStep] | None = [] if tells else None
         self.error: BaseException | None = None
         self.task_errors = TaskErrors(self.tell)
-        self.waits: list[Wait] = []
+        self.waits: list[WaitSite] = []
         self.elapsed = self.began = 0.0
         self.is_endless = False
         self.loop_points = LoopDisturbances(self)
@@ -282,7 +282,7 @@ class Run(HangWatch):
     def outcome(self) -> Outcome:
         """Return the result of the run."""
         error = self.error
-        failure = None if error is None else Failure.of(error, self.hang)
+        failure = None if error is None else RunFailure.of(error, self.hang)
         return Outcome(
             taken=tuple(self.taken),
             failure=failure,
@@ -293,12 +293,12 @@ class Run(HangWatch):
             elapsed=self.elapsed,
         )
 
-    def survey(self, *, reads_lines: bool = True) -> Survey:
-        """Return the result of the run and its points; `Survey.traits` only if `reads_lines`."""
+    def survey(self, *, reads_lines: bool = True) -> RunSurvey:
+        """Return the result of the run and its points; `RunSurvey.traits` only if `reads_lines`."""
         outcome, threads = self.outcome(), self.thread_points
         threads.mark_shared_lines()
         repeated, common = threads.repeated_lines()
-        return Survey(
+        return RunSurvey(
             outcome=outcome,
             is_as_planned=outcome.points == self.points,
             sites=self.sites,
@@ -368,9 +368,11 @@ class Run(HangWatch):
         mark: str = " ",
         line: ThreadLine | None = None,
     ) -> int:
-        """Add a step to the story, if it is kept, and return its position; see `Step`."""
+        """Add a step to the story, if it is kept, and return its position; see `StoryStep`."""
         if self.story is not None and self._sim is not None:
-            self.story.append(Step(self._sim.now - self.began, actor, words, source, mark, line))
+            self.story.append(
+                StoryStep(self._sim.now - self.began, actor, words, source, mark, line)
+            )
         return len(self.story or ()) - 1
 
     # -- what the simulation reports; see `Disturber` --------------------------------------------

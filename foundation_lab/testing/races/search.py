@@ -10,9 +10,9 @@ from foundation_lab.testing.races.controls import Controls
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection
 
-    from foundation_lab.testing.races.failures import Failure
+    from foundation_lab.testing.races.failures import RunFailure
     from foundation_lab.testing.races.guidance import Guidance
-    from foundation_lab.testing.races.run import Outcome, Survey
+    from foundation_lab.testing.races.run import Outcome, RunSurvey
     from foundation_lab.testing.trials.points import Point
 
 
@@ -21,7 +21,7 @@ HORIZON: Final = 500
 
 
 @dataclass
-class Finding:
+class RaceFinding:
     """A group of runs with the same failure.
 
     An exception of a task or a callback is no failure if the code retrieves it, if it reports a
@@ -37,7 +37,7 @@ class Finding:
         needs_only_slowness: Whether the test merely assumes a fast machine.
     """
 
-    failure: Failure
+    failure: RunFailure
     points: tuple[Point, ...]
     notes: list[str]
     first_run: int
@@ -63,10 +63,10 @@ class Result:
         lost_run: Why a run has given no result, if one has not.
     """
 
-    findings: dict[Failure, Finding] = field(default_factory=dict)
+    findings: dict[RunFailure, RaceFinding] = field(default_factory=dict)
     runs: int = 0
     is_exhausted: bool = False
-    unrepeated: list[Failure] = field(default_factory=list)
+    unrepeated: list[RunFailure] = field(default_factory=list)
     spoiled_by: tuple[Point, ...] | None = None
     lost_run: str = ""
 
@@ -76,7 +76,7 @@ class LostRun(Exception):
 
 
 def run_in_turns(
-    searches: Collection[Search], may_continue: Callable[[], bool], *, keeps_going: bool = False
+    searches: Collection[RaceSearch], may_continue: Callable[[], bool], *, keeps_going: bool = False
 ) -> bool:
     """Run the searches of one test, so that each has always used the same share of its runs.
 
@@ -96,7 +96,7 @@ def run_in_turns(
     return True
 
 
-class Search:
+class RaceSearch:
     """A search for disturbances that make a test fail.
 
     Args:
@@ -111,8 +111,8 @@ class Search:
 
     def __init__(
         self,
-        execute: Callable[[tuple[Point, ...]], Survey],
-        plain: Survey,
+        execute: Callable[[tuple[Point, ...]], RunSurvey],
+        plain: RunSurvey,
         guidance: Guidance,
         most_runs: int,
     ) -> None:
@@ -163,7 +163,7 @@ class Search:
             self._outcomes[points] = self._execute(points).outcome
         return self._outcomes[points]
 
-    def _examine(self, failure: Failure, outcome: Outcome) -> None:
+    def _examine(self, failure: RunFailure, outcome: Outcome) -> None:
         """Add a failed run to its group; it stands for the group if its case is stronger."""
         known = self._findings.get(failure)
         if known is None or known.notes:
@@ -181,12 +181,12 @@ class Search:
             ([], False) if doubt is None else ([doubt.note], doubt.is_only_slowness)
         )
         runs = 1 if known is None else known.runs
-        found = Finding(failure, outcome.points, notes, self.result.runs, runs, is_slowness)
+        found = RaceFinding(failure, outcome.points, notes, self.result.runs, runs, is_slowness)
         is_stronger = known is None or found.doubt < known.doubt
         if is_stronger and self._is_confirmed(failure, outcome):
             self._findings[failure] = found
 
-    def _shrink(self, failure: Failure, outcome: Outcome) -> Outcome:
+    def _shrink(self, failure: RunFailure, outcome: Outcome) -> Outcome:
         """Remove all disturbances but the last, or one at a time, while the failure stays the same.
 
         Then try a hold in place of each nap, which shows that the failure does not need time.
@@ -203,7 +203,7 @@ class Search:
                 outcome = self._outcome(held)
         return outcome
 
-    def _is_confirmed(self, failure: Failure, outcome: Outcome) -> bool:
+    def _is_confirmed(self, failure: RunFailure, outcome: Outcome) -> bool:
         """Return whether the test still passes without the disturbances, and fails with them."""
         if self._execute(()).outcome.failure is not None:
             self.result.spoiled_by = self._first_failed or outcome.points

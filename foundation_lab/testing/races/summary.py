@@ -17,7 +17,7 @@ MOST_LISTED: Final = 40
 """Number of tests whose runs are shown without ``-v``: about one screen."""
 
 
-class Verdict(NamedTuple):
+class SearchVerdict(NamedTuple):
     """The result of the search of one test.
 
     Attributes:
@@ -49,8 +49,8 @@ def summary_lines(reports: Iterable[Any], *, names_all: bool, has_budget: bool) 
     for report in reports:
         properties = dict(getattr(report, "user_properties", ()))
         if f"{PROPERTY}_runs" in properties:
-            values = (properties[f"{PROPERTY}_{name}"] for name in Verdict._fields)
-            verdicts[report.nodeid] = Verdict(*values)
+            values = (properties[f"{PROPERTY}_{name}"] for name in SearchVerdict._fields)
+            verdicts[report.nodeid] = SearchVerdict(*values)
     if not verdicts:
         return
     verdicts = dict(sorted(verdicts.items()))
@@ -76,7 +76,7 @@ def summary_lines(reports: Iterable[Any], *, names_all: bool, has_budget: bool) 
             yield f"warning: fails only on a slow machine: {verdict.warning}"
 
 
-def _gaps(verdicts: dict[str, Verdict], most: int | None) -> Iterator[str]:
+def _gaps(verdicts: dict[str, SearchVerdict], most: int | None) -> Iterator[str]:
     used = [test for test, verdict in verdicts.items() if verdict.may_be_used_up]
     if used:
         yield (
@@ -89,7 +89,7 @@ def _gaps(verdicts: dict[str, Verdict], most: int | None) -> Iterator[str]:
     yield from _first([f"not fully searched: {test}: {why}" for test, why in problems], most)
 
 
-def _totals(searched: list[Verdict]) -> str:
+def _totals(searched: list[SearchVerdict]) -> str:
     runs = sum(verdict.runs for verdict in searched)
     failed = sum(bool(verdict.findings) for verdict in searched)
     warned = sum(bool(verdict.warning) for verdict in searched)
@@ -102,7 +102,7 @@ def _totals(searched: list[Verdict]) -> str:
     )
 
 
-def _runs_of(test: str, verdict: Verdict) -> str:
+def _runs_of(test: str, verdict: SearchVerdict) -> str:
     ending = " (a failure)" if verdict.findings else " (complete)" if verdict.is_exhausted else ""
     return f"{count_text(verdict.runs, 'run'):>13}  {test}{ending}"
 

@@ -29,7 +29,7 @@ if TYPE_CHECKING:
     from types import CodeType, FrameType
 
     from foundation_lab.simulation.engine import Simulation
-    from foundation_lab.testing.races.run import Run
+    from foundation_lab.testing.races.run import DisturbedRun
     from foundation_lab.testing.races.tracing import Monitoring, TraceFunction
     from foundation_lab.testing.trials.points import Site
     from foundation_lab.virtual_runtime.threads.scheduler import ThreadScheduler
@@ -78,7 +78,9 @@ class ThreadDisturbances:
         first_lines: The site of each thread's first hold, in the order of their start.
     """
 
-    def __init__(self, run: Run, tracer: TraceFunction | Monitoring, *, offers_naps: bool) -> None:
+    def __init__(
+        self, run: DisturbedRun, tracer: TraceFunction | Monitoring, *, offers_naps: bool
+    ) -> None:
         self.has_short_waits = False
         self.beyond_the_gil: list[str] = []
         self.first_lines: list[Site] = []

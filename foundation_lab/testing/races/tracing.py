@@ -28,7 +28,7 @@ _LOCKS_OF_IMPORTS: Final = _IMPORTER["_module_locks"]
 _monitoring: Final[Any] = getattr(sys, "monitoring", None)
 
 
-class Listener(Protocol):
+class CodeListener(Protocol):
     """Receives the calls and lines of the code under test."""
 
     def on_call(self, frame: FrameType) -> None:
@@ -63,10 +63,10 @@ class TraceFunction:
     """A tracer that uses `sys.settrace`."""
 
     def __init__(self) -> None:
-        self._listener: Listener | None = None
+        self._listener: CodeListener | None = None
 
     @contextmanager
-    def reporting_to(self, listener: Listener) -> Iterator[None]:
+    def reporting_to(self, listener: CodeListener) -> Iterator[None]:
         """Report to a listener in the block, from the first call of `follow` on."""
         before = sys.gettrace()
         sys.settrace(None)  # coverage must miss as many returns as calls
@@ -112,7 +112,7 @@ class Monitoring:
 
     def __init__(self, tool: int) -> None:
         self._tool = tool
-        self._listener: Listener | None = None
+        self._listener: CodeListener | None = None
         self._is_on = False
         events = _monitoring.events
         self._callbacks = {
@@ -123,7 +123,7 @@ class Monitoring:
         _monitoring.use_tool_id(tool, "foundation-lab")
 
     @contextmanager
-    def reporting_to(self, listener: Listener) -> Iterator[None]:
+    def reporting_to(self, listener: CodeListener) -> Iterator[None]:
         """Report to a listener in the block, from the first call of `follow` on."""
         self._listener = listener
         try:

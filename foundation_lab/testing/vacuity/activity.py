@@ -17,7 +17,7 @@ from foundation_lab.simulation.kernel.process import STARTING
 from foundation_lab.simulation.kernel.run_loop import USES
 from foundation_lab.testing.clocks import queued_jobs, stopped_threads
 from foundation_lab.testing.clocks.application import Application
-from foundation_lab.testing.clocks.missed_events import Doubt, Evidence
+from foundation_lab.testing.clocks.missed_events import Certainty, Doubt
 from foundation_lab.testing.clocks.real_time import real_time_of
 from foundation_lab.testing.clocks.run_until import is_of_a_suite
 from foundation_lab.testing.vacuity.subject import INTRODUCTIONS
@@ -42,7 +42,7 @@ _ELSEWHERE: Final = (
 )
 
 
-class Period:
+class ListeningTime:
     """The time during which a check listens to a simulation; it begins at the construction."""
 
     def __init__(self, sim: Simulation, application: Application | None = None) -> None:
@@ -71,7 +71,7 @@ class Period:
             and not self._has_events
             and USES[0] - self._sim.use_count > self._uses_of_others
         ):
-            return Doubt(_ELSEWHERE.format(self._sim.name), Evidence.OTHER_WORK)
+            return Doubt(_ELSEWHERE.format(self._sim.name), Certainty.OTHER_WORK)
         return None
 
     def why_idle(self, *, only_new_work: bool = False) -> str | None:
@@ -166,7 +166,7 @@ def doubt_about_result(sim: Simulation, result: object) -> Doubt | None:
     return Doubt(
         f"its block returned calls that never started, including a call to {name}. Pass each one "
         "to sim.process(...), or to sim.task(...) if it is a coroutine.",
-        Evidence.CERTAIN if is_a_call else Evidence.OWN_WORK,
+        Certainty.CERTAIN if is_a_call else Certainty.OWN_WORK,
     )
 
 

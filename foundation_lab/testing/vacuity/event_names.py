@@ -14,10 +14,10 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from foundation_lab.testing.expecting.expected_event import Wanted
-    from foundation_lab.testing.vacuity.subject import Subject
+    from foundation_lab.testing.vacuity.subject import CheckedRun
 
 
-def why_no_event(wanted: Wanted, subject: Subject) -> str | None:
+def why_no_event(wanted: Wanted, subject: CheckedRun) -> str | None:
     """Return why no event can have the expected name, or ``None`` if one can."""
     if subject.has_emitted_its_own(wanted):
         return None
@@ -33,7 +33,7 @@ def why_no_event(wanted: Wanted, subject: Subject) -> str | None:
 def why_misspelt(
     pattern: str,
     matches_name: Callable[[str], bool],
-    subject: Subject,
+    subject: CheckedRun,
     test_module: dict[str, Any] | None = None,
 ) -> str | None:
     """Return why a name that no class declares is a slip, unless the run or its code has it."""
@@ -50,7 +50,7 @@ def why_misspelt(
     return None if reason and any(map(matches_name, emitted_literals(test_module))) else reason
 
 
-def why_no_session(subject: Subject) -> str | None:
+def why_no_session(subject: CheckedRun) -> str | None:
     """Return a reason if a session of agents was made, but none has started."""
     if subject.forgotten_session is None:
         return None
@@ -60,7 +60,7 @@ def why_no_session(subject: Subject) -> str | None:
     )
 
 
-def _why_only_peers(declared: list[str], subject: Subject) -> str | None:
+def _why_only_peers(declared: list[str], subject: CheckedRun) -> str | None:
     """Return a reason if sessions failed, but without the coordinator that would emit this."""
     failed, of_peers = coordination.Failed.event_name, coordination.PeerFailed.event_name
     if failed not in declared or of_peers in declared or of_peers not in subject.event_names:
@@ -74,7 +74,7 @@ def _why_only_peers(declared: list[str], subject: Subject) -> str | None:
     )
 
 
-def _why_no_emitter(declared: list[str], subject: Subject) -> str | None:
+def _why_no_emitter(declared: list[str], subject: CheckedRun) -> str | None:
     """Return a reason if no component can emit these events.
 
     A run without any component consists of the user's own code, which may emit anything.
@@ -91,7 +91,7 @@ def _why_no_emitter(declared: list[str], subject: Subject) -> str | None:
     return f"nothing in this run emits {' or '.join(sorted(map(str, families)))} events{has}"
 
 
-def _families_in(subject: Subject, candidates: set[str | None]) -> set[str | None]:
+def _families_in(subject: CheckedRun, candidates: set[str | None]) -> set[str | None]:
     """Return those of some families that a component can emit or, if none, that were recorded."""
     offered = {each for each in candidates if any(p.can_emit(str(each)) for p in subject.parts)}
     return offered or candidates.intersection(map(family_of, subject.event_names))

@@ -33,7 +33,7 @@ from foundation_lab.testing.vacuity.subject import (
 
 if TYPE_CHECKING:
     from foundation_lab.testing.expecting.expected_event import Wanted
-    from foundation_lab.testing.vacuity.subject import Subject
+    from foundation_lab.testing.vacuity.subject import CheckedRun
 
 _OF_THE_BUS: Final = {
     name: Field(name, name, kind, optional=True, unit=None)
@@ -61,7 +61,7 @@ _ROUNDING: Final = 1e-12
 """Floats that differ by less than this share are the same number, computed in another order."""
 
 
-def why_no_match(wanted: Wanted, subject: Subject) -> str | None:
+def why_no_match(wanted: Wanted, subject: CheckedRun) -> str | None:
     """Return why no event can have the expected fields, or ``None`` if one can."""
     for predicate in filter(returns_nothing, [wanted.where, *wanted.conditions.values()]):
         return (
@@ -79,7 +79,7 @@ def why_no_match(wanted: Wanted, subject: Subject) -> str | None:
 class _Expected:
     """The expected value of one field."""
 
-    def __init__(self, wanted: Wanted, name: str, value: Any, subject: Subject) -> None:
+    def __init__(self, wanted: Wanted, name: str, value: Any, subject: CheckedRun) -> None:
         self._wanted, self._name, self._value, self._subject = wanted, name, value, subject
         is_own = subject.has_emitted_its_own(wanted)
         self._declared = [] if is_own else list(filter(wanted.matches_name, catalogue))

@@ -17,8 +17,8 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from foundation_lab.testing.expecting.expected_event import Wanted
-    from foundation_lab.testing.vacuity.repairs.repair import Call
-    from foundation_lab.testing.vacuity.subject import Subject
+    from foundation_lab.testing.vacuity.repairs.repair import FilterCall
+    from foundation_lab.testing.vacuity.subject import CheckedRun
 
 _VACUOUS: Final = "could not have failed"
 _MISTAKEN: Final = "may have passed by mistake"
@@ -26,12 +26,12 @@ _MISTAKEN: Final = "may have passed by mistake"
 
 def warn_if_vacuous(
     check: object,
-    subject: Subject,
+    subject: CheckedRun,
     absent: Sequence[Wanted],
     idle: str | None = None,
     short: str | None = None,
     *,
-    call: Call | None = None,
+    call: FilterCall | None = None,
 ) -> bool:
     """Warn if a check could not have failed, and return whether the run itself rules that out.
 
@@ -61,7 +61,7 @@ def warn_if_vacuous(
     return False
 
 
-def _why_no_match(wanted: Wanted, subject: Subject, call: Call | None) -> str | None:
+def _why_no_match(wanted: Wanted, subject: CheckedRun, call: FilterCall | None) -> str | None:
     """Like `why_no_match`, but end with the corrected line if the reason suggests nothing."""
     reason = why_no_match(wanted, subject)
     if reason and call and not reason.endswith("?") and (repair := repair_of(wanted, subject)):
@@ -69,7 +69,7 @@ def _why_no_match(wanted: Wanted, subject: Subject, call: Call | None) -> str | 
     return reason
 
 
-def warn_if_exceptions_escape(check: object, subject: Subject, rule: Wanted) -> None:
+def warn_if_exceptions_escape(check: object, subject: CheckedRun, rule: Wanted) -> None:
     """Warn if a rule for every event of a name holds only because failed spans have another."""
     with EMITTING:
         reason = subject.keeps_events and why_exceptions_escape(rule, subject)

@@ -56,7 +56,7 @@ _FAMILIES_BY_KIND: Final = {
 """The families of events that components emit without having their classes as attributes."""
 
 
-class Part(NamedTuple):
+class RunComponent(NamedTuple):
     """A component of a run.
 
     Attributes:
@@ -74,7 +74,7 @@ class Part(NamedTuple):
         return self.families is None or family in self.families
 
 
-class Subject:
+class CheckedRun:
     """The simulation or recording that a check is about; events are read only when needed.
 
     Args:
@@ -135,16 +135,21 @@ class Subject:
         return not isinstance(self._run, Simulation) and not self.event_names
 
     @cached_property
-    def parts(self) -> list[Part]:
+    def parts(self) -> list[RunComponent]:
         """The components; a recording knows only of services."""
         if isinstance(self._run, Simulation):
             named = self._run.components.items()
-            return [Part(name, kind, _families(type(each), kind)) for (kind, name), each in named]
+            return [
+                RunComponent(name, kind, _families(type(each), kind))
+                for (kind, name), each in named
+            ]
         if events.service.Started.event_name not in self.event_names:
             return []
         classes = {cls.kind: cls for cls in built_in_services()}
         started = self._run.frame(events.service.Started).select("service", "kind").rows()
-        return [Part(name, kind, _families(classes.get(kind), kind)) for name, kind in started]
+        return [
+            RunComponent(name, kind, _families(classes.get(kind), kind)) for name, kind in started
+        ]
 
     @cached_property
     def addresses(self) -> list[str]:

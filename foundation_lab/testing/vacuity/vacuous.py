@@ -5,7 +5,7 @@ from __future__ import annotations
 import warnings
 
 from foundation_lab.errors import DoubtfulResult, ModelDefect, warn, warn_without_failing
-from foundation_lab.testing.clocks.missed_events import Doubt, Evidence
+from foundation_lab.testing.clocks.missed_events import Certainty, Doubt
 
 
 class VacuousWait(DoubtfulResult, UserWarning):
@@ -43,9 +43,9 @@ def warn_of(doubt: Doubt, headline: str) -> None:
     """Issue a `VacuousWait` that is never silent, but fails no test that may be sound."""
     message = f"{headline}: {doubt.reason}"
     is_named = any(each[0] == "error" and each[2] is VacuousWait for each in warnings.filters)
-    if doubt.evidence is Evidence.CERTAIN:
+    if doubt.evidence is Certainty.CERTAIN:
         warn_of_vacuous_check(message)
-    elif doubt.evidence is Evidence.OWN_WORK and is_named:
+    elif doubt.evidence is Certainty.OWN_WORK and is_named:
         warn(message, VacuousWait)
     else:
         warn_without_failing(message, VacuousWait)

@@ -272,7 +272,7 @@ def _polled_metric(
 # -- Agents and coordination sessions --------------------------------------------------------------
 
 
-class Session(Protocol):
+class AwaitedSession(Protocol):
     """A coordination session, as far as a wait needs it."""
 
     @property
@@ -323,7 +323,7 @@ def wait_for_agent_registration(
 
 def wait_for_coordination_completion(
     sim: Simulation,
-    session_id: str | Session | PeerSession,
+    session_id: str | AwaitedSession | PeerSession,
     within: Seconds = DEFAULT_WITHIN,
     *,
     timeout: Seconds | None = None,

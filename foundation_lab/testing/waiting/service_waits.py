@@ -18,7 +18,7 @@ from foundation_lab.telemetry import events
 from foundation_lab.telemetry.record import Record
 from foundation_lab.testing.configuration import DEFAULT_WITHIN
 from foundation_lab.testing.expecting.expected_event import wanted_event
-from foundation_lab.testing.expecting.history import Mark, Seen, sequence_at
+from foundation_lab.testing.expecting.history import Mark, ServiceAtMark, sequence_at
 from foundation_lab.testing.past_events import past_records
 from foundation_lab.testing.vacuity.activity import unstarted_users
 from foundation_lab.testing.waiting.reported_states import ServiceReports
@@ -340,7 +340,7 @@ def _health(name: Health | str) -> Health:
     return Health(name)
 
 
-def _seen(mark: Mark | int, service: Service) -> Seen | None:
+def _seen(mark: Mark | int, service: Service) -> ServiceAtMark | None:
     return mark.services.get((service.kind, service.name)) if isinstance(mark, Mark) else None
 
 

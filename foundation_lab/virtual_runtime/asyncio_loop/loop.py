@@ -43,7 +43,7 @@ from foundation_lab.simulation.kernel.events import GONE, Event
 from foundation_lab.simulation.kernel.finalizers import is_finalizing
 from foundation_lab.simulation.kernel.holds import hold_for
 from foundation_lab.simulation.kernel.run_loop import process_until_stopped
-from foundation_lab.simulation.kernel.waiting import Wait
+from foundation_lab.simulation.kernel.waiting import DescribedWait
 from foundation_lab.telemetry.masking import message_of
 from foundation_lab.virtual_runtime.asyncio_loop.executor import (
     POLL,
@@ -61,7 +61,7 @@ from foundation_lab.virtual_runtime.network.memory import (
 )
 from foundation_lab.virtual_runtime.network.relay import Relay, other_end
 from foundation_lab.virtual_runtime.real_io.peers import INTERNET, describe_file, is_loopback
-from foundation_lab.virtual_runtime.real_io.poller import PATIENCE, Watch, poller_of
+from foundation_lab.virtual_runtime.real_io.poller import PATIENCE, RealWait, poller_of
 from foundation_lab.virtual_runtime.real_io.system import PolledSelector, start_child
 from foundation_lab.virtual_runtime.real_threads.real_threads import waits_for_its_turn
 from foundation_lab.virtual_runtime.tasks.blocking import (
@@ -169,7 +169,7 @@ class VirtualLoop(_Loop):
         self._transports: Any = WeakValueDictionary()
         self._unix_server_sockets: dict[Any, int] = {}
         self._replaced_handlers: dict[int, Any] = {}
-        self._children: list[Watch] = []
+        self._children: list[RealWait] = []
         self._lateness, self._reading = uptime
         self.sim = sim
         self._ahead = self._now() - sim.now
@@ -1092,7 +1092,7 @@ def _may_report(older: set[threading.Thread], silence: float) -> bool:
     return any(is_running_code(thread.ident) for thread in threads - older)
 
 
-class Idle(Wait):
+class Idle(DescribedWait):
     """Event that a virtual thread waits for while its event loop has no callbacks to run."""
 
     def __init__(self, loop: VirtualLoop) -> None:

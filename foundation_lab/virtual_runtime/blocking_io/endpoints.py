@@ -27,7 +27,7 @@ from foundation_lab.virtual_runtime.asyncio_loop.loop import VirtualLoop
 from foundation_lab.virtual_runtime.network.memory import network_of
 from foundation_lab.virtual_runtime.network.pipe import PIECE
 from foundation_lab.virtual_runtime.real_io.peers import borrowed, inode_of
-from foundation_lab.virtual_runtime.real_io.poller import Watch, poller_of
+from foundation_lab.virtual_runtime.real_io.poller import RealWait, poller_of
 
 if TYPE_CHECKING:
     from foundation_lab.simulation.engine import Simulation
@@ -72,7 +72,7 @@ class Endpoints:
         self.members: dict[Endpoint, None] = {}
         self._watched: dict[int, Endpoint] = {}
         self._poll: Any = _new_poll and _new_poll()
-        self._watch = Watch(self.check)
+        self._watch = RealWait(self.check)
 
     def watch(self, endpoint: Endpoint, file: int, events: int) -> None:
         """Call an endpoint when its far end has one of some events, or the near end is closed."""

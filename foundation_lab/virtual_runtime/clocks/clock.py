@@ -64,21 +64,21 @@ BUSY_STEP: Final = 0.001
 ends after a thousand more readings, at most a millisecond late."""
 
 BUSY: Final = 500
-"""Number of readings at one instant between two calls of `Clock.when_busy`."""
+"""Number of readings at one instant between two calls of `VirtualClock.when_busy`."""
 
 _TICK: Final = SECOND // 512
 """The uptime of coroutines starts at an odd multiple of this (2 ms), which is an exact float."""
 
 
-def clock_of(sim: Simulation) -> Clock:
+def clock_of(sim: Simulation) -> VirtualClock:
     """Return the clock of a simulation."""
     coroutines = sim.coroutines
     if coroutines.clock is None:
-        coroutines.clock = Clock(sim)
+        coroutines.clock = VirtualClock(sim)
     return coroutines.clock
 
 
-class Clock(Lateness):
+class VirtualClock(Lateness):
     """The clock that a simulation shows to the code that it runs.
 
     Attributes:
@@ -116,8 +116,8 @@ class Clock(Lateness):
 
     def read(self) -> float:
         """Return the virtual time in seconds; see `count_reading`."""
-        if Clock.when_read is not None:
-            Clock.when_read()
+        if VirtualClock.when_read is not None:
+            VirtualClock.when_read()
         self.count_reading(self._read_limit)
         if self.when_busy is not None and not self.reads % BUSY:
             self.when_busy(self.reads)

@@ -93,7 +93,7 @@ class KeptTimes:
         self._times: dict[int, Any] = {}
         self._of_readers: set[int] = set()  # the keys of the times that are not mere results
         self._days: set[int] = set()  # the hashes of the `date` objects among the times
-        self._readers: list[readers.Reader] = []
+        self._readers: list[readers.ClockReader] = []
         self._owners = deque[weakref.ref[Any]](maxlen=100)  # may be garbage that holds times
         self._samples = Counter[object]()
         self._older: set[int] = set()  # the hashes of the times before the run's first reading
@@ -194,7 +194,7 @@ class KeptTimes:
     def _examine(self, frame: FrameType, *, is_first: bool) -> None:
         for caller in islice(readers.frames_of_readers(frame), readers.CALLERS):
             if not any(reader.covers(caller) for reader in self._readers):
-                self._readers.append(readers.Reader(caller))
+                self._readers.append(readers.ClockReader(caller))
                 # A kept day may be replaced by an equal one, which must then count as new.
                 self._readers[-1].before -= self._days
         if is_first:
@@ -211,7 +211,7 @@ class KeptTimes:
             elif self._lies_between(time, earliest, latest):
                 self._times[id(time)] = time
 
-    def _add_those_of_own_epochs(self, times: list[Any], reader: readers.Reader) -> None:
+    def _add_those_of_own_epochs(self, times: list[Any], reader: readers.ClockReader) -> None:
         """Add the dates that count from a constant of the reader, as those of Snowflake ids do."""
         large = [time for time in times if type(time) in (int, float) and time > _DAY]
         if self is not DATES or not large:

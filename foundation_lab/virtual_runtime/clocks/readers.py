@@ -1,9 +1,9 @@
 """The code that reads a clock, and the times that it holds.
 
 A rate limiter stores its reading, or a deadline that it computes from it, in an attribute, a global
-name, a closure or an argument. A `Reader` looks there at the reading and again at the end of the
-run. Looking runs none of the program's code, and keeps none of its objects alive, except for those
-without weak references, such as lists, until the end of the run.
+name, a closure or an argument. A `ClockReader` looks there at the reading and again at the end of
+the run. Looking runs none of the program's code, and keeps none of its objects alive, except for
+those without weak references, such as lists, until the end of the run.
 """
 
 from __future__ import annotations
@@ -69,7 +69,7 @@ def is_machinery(module: object) -> bool:
     return str(module).partition(".")[0] in _MACHINERY
 
 
-class Reader:
+class ClockReader:
     """A function that reads a clock, or calls one that does.
 
     Attributes:

@@ -46,7 +46,7 @@ class Times:
         return Times(max(self.wall, other.wall), max(self.uptime, other.uptime))
 
 
-class History:
+class ShownTimes:
     """The times that the clocks of this process have shown.
 
     Attributes:
@@ -152,7 +152,7 @@ class History:
             UPTIMES.forget()
 
 
-HISTORY: Final = History()
+HISTORY: Final = ShownTimes()
 
 
 @contextmanager

@@ -37,7 +37,7 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
     from types import FrameType
 
-    from foundation_lab.simulation.kernel.waiting import Wait
+    from foundation_lab.simulation.kernel.waiting import DescribedWait
     from foundation_lab.virtual_runtime.asyncio_loop.loop import VirtualLoop
     from foundation_lab.virtual_runtime.threads.scheduler import ThreadScheduler
 
@@ -95,7 +95,7 @@ class RunningProgram:
         thread.program = self
         thread.start()
 
-    def held_turn(self) -> Wait | None:
+    def held_turn(self) -> DescribedWait | None:
         """Return the event at which a thread continues that a search holds up, if there is one."""
         targets = (process._target for process in self._threads())
         return next((each for each in targets if getattr(each, "description", "") == TURN), None)

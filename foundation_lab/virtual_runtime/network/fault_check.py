@@ -15,7 +15,7 @@ from foundation_lab.virtual_runtime.real_io.peers import is_loopback
 REMEDY: Final = "Run each program as a foundation_lab.testing.Host, and connect to it by name."
 
 
-class Fault(NamedTuple):
+class HostFault(NamedTuple):
     """A call of `MemoryNetwork.part`, `reset` or `set_link` for two hosts."""
 
     method: str
@@ -53,10 +53,10 @@ class FaultCheck:
         self.clients: set[str] = set()
         self.servers: set[str] = set()
         self.has_set_all_links = self.has_real_connections = False
-        self._faults: dict[Fault, None] = {}
+        self._faults: dict[HostFault, None] = {}
         self._refusal: ValueError | None = None
 
-    def add(self, fault: Fault) -> None:
+    def add(self, fault: HostFault) -> None:
         """Keep a fault for `raise_unapplied`."""
         self._faults[fault] = None
 
@@ -64,7 +64,7 @@ class FaultCheck:
         """Return whether a fault names a host."""
         return any(host in {fault.a, fault.b} for fault in self._faults)
 
-    def refuse_real_connection(self, fault: Fault) -> ValueError:
+    def refuse_real_connection(self, fault: HostFault) -> ValueError:
         """Return the error for a real connection during a fault, and keep it for the end.
 
         The code that connects may catch every exception, or run in a thread.
@@ -99,7 +99,7 @@ class FaultCheck:
         self.has_set_all_links = self.has_real_connections = False
         return [report for report in reports if report is not None]
 
-    def _report_of(self, fault: Fault) -> Exception | None:
+    def _report_of(self, fault: HostFault) -> Exception | None:
         pair, known = {fault.a, fault.b}, {DEFAULT_NODE, *self.clients, *self.servers}
         if unknown := sorted(pair - known):
             kind = ValueError if fault.method == "part" else DoubtfulRuntimeWarning

@@ -17,8 +17,8 @@ import msgspec
 
 from foundation_lab.telemetry.context import DEFAULT_NODE
 from foundation_lab.virtual_runtime.network.disturbed import disturbs_connection
-from foundation_lab.virtual_runtime.network.fault_check import Fault, FaultCheck
-from foundation_lab.virtual_runtime.network.names import ANY, LOCAL, Names, canonical
+from foundation_lab.virtual_runtime.network.fault_check import FaultCheck, HostFault
+from foundation_lab.virtual_runtime.network.names import ANY, LOCAL, NameServer, canonical
 from foundation_lab.virtual_runtime.network.pipe import Link
 from foundation_lab.virtual_runtime.network.server import SERVED_NAME, MemoryServer
 from foundation_lab.virtual_runtime.network.transport import (
@@ -81,7 +81,7 @@ class Conditions(NamedTuple):
 
     link: Link
     links: dict[tuple[str, str], Link]
-    parted: dict[tuple[str, str], Fault]
+    parted: dict[tuple[str, str], HostFault]
 
 
 class MemoryNetwork:
@@ -107,13 +107,13 @@ class MemoryNetwork:
     def __init__(self, sim: Simulation) -> None:
         self.sim = sim
         self.link = Link()
-        self.names = Names()
+        self.names = NameServer()
         self.fault_check = FaultCheck()
         self.running_program: Callable[[], Program | None] = lambda: None
         self.remote_loop: Callable[[], VirtualLoop] | None = None
         self._hosts: set[str] = set()
         self._links: dict[tuple[str, str], Link] = {}
-        self._parted: dict[tuple[str, str], Fault] = {}  # by source and target
+        self._parted: dict[tuple[str, str], HostFault] = {}  # by source and target
         self._held_resets: list[MemoryTransport] = []
         self._held_handshakes: dict[asyncio.Event, VirtualLoop] = {}
         self._servers: dict[Address, MemoryServer] = {}
@@ -144,7 +144,7 @@ class MemoryNetwork:
             return self.link
         a, b = self.name_of(a), self.name_of(b)
         link = self._links[_pair(a, b)] = _changed(self.link_between(a, b), changes)
-        self.fault_check.add(Fault("set_link", a, b))
+        self.fault_check.add(HostFault("set_link", a, b))
         return link
 
     def link_between(self, a: str, b: str) -> Link:
@@ -174,7 +174,7 @@ class MemoryNetwork:
                 f"part({a!r}, {b!r}) cannot partition a host from itself. Pass two different hosts."
             )
             raise ValueError(message)
-        self._parted[a, b] = fault = self._accepted(Fault("part", a, b))
+        self._parted[a, b] = fault = self._accepted(HostFault("part", a, b))
         if not one_way:
             self._parted[b, a] = fault
 
@@ -203,7 +203,7 @@ class MemoryNetwork:
         Raises:
             ValueError: Real sockets would not be affected.
         """
-        fault = self._accepted(Fault("reset", self.name_of(a), self.name_of(b)))
+        fault = self._accepted(HostFault("reset", self.name_of(a), self.name_of(b)))
         pair = _pair(fault.a, fault.b)
         ends = [end for end in self._ends if _pair(end.host, end.other.host) == pair]
         for end in ends:
@@ -494,7 +494,7 @@ class MemoryNetwork:
         for end in held:
             self.reset_end(end)
 
-    def _accepted(self, fault: Fault) -> Fault:
+    def _accepted(self, fault: HostFault) -> HostFault:
         """Return a fault after noting it; raise `ValueError` if it would miss real sockets."""
         if fault.names_loopback and poller_of(self.sim).peers.has_local_connection():
             raise fault.misses_real_sockets()

@@ -25,7 +25,7 @@ def is_address(name: str) -> bool:
     return name.replace(".", "").isdigit() or ":" in name
 
 
-class Names:
+class NameServer:
     """The name server of a network."""
 
     def __init__(self) -> None:

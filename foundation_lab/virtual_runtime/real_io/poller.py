@@ -4,7 +4,7 @@ The poller is an entry of the queue that checks all watches until nothing else i
 instant. Before the clock advances, it waits in real time for what may still arrive:
 
 - Data between two sockets of the simulation arrives first, so it takes no virtual time.
-- A process or thread outside of the simulation holds the clock; see `Hold`.
+- A process or thread outside of the simulation holds the clock; see `Grace`.
 """
 
 from __future__ import annotations
@@ -59,7 +59,7 @@ def poller_of(sim: Simulation) -> Poller:
     return coroutines.poller
 
 
-class Hold:
+class Grace:
     """The real time that is granted to something outside of the simulation.
 
     At first the clock stands still, so a prompt answer takes no virtual time. Then it keeps pace
@@ -95,7 +95,7 @@ class Hold:
 
 
 @dataclass(eq=False)
-class Watch:
+class RealWait:
     """Something real that code waits for.
 
     Attributes:
@@ -106,7 +106,7 @@ class Watch:
 
     check: Callable[[], None]
     files: Callable[[], Iterable[int]] = tuple
-    hold: Callable[[], Hold | None] = lambda: None
+    hold: Callable[[], Grace | None] = lambda: None
 
 
 class Poller:
@@ -137,17 +137,17 @@ class Poller:
         self.serves_in_memory = False
         self.is_polling = False
         self._sim = sim
-        self._watches: dict[Watch, None] = {}
-        self._holds: dict[int, Hold] = {}
+        self._watches: dict[RealWait, None] = {}
+        self._holds: dict[int, Grace] = {}
         self._entry: PollEntry | None = None
         self._step, self._lead = (0.0, 0.0), 0.0
 
-    def add(self, watch: Watch) -> None:
+    def add(self, watch: RealWait) -> None:
         """Poll a watch from this instant on."""
         self._watches[watch] = None
         self.wake()
 
-    def remove(self, watch: Watch) -> None:
+    def remove(self, watch: RealWait) -> None:
         """Stop polling a watch."""
         self._watches.pop(watch, None)
         if not self._watches:
@@ -181,14 +181,14 @@ class Poller:
         return self.holds_the_clock() or not all(map(self.peers.is_in_memory, files))
 
     def holds_the_clock(self) -> bool:
-        """Return whether an answer from outside is awaited; see `Hold`."""
+        """Return whether an answer from outside is awaited; see `Grace`."""
         return any(watch.hold() is not None for watch in self._watches)
 
     # -- files of event loops, which read all the time and not only when they expect data ---------
 
     def note_request(self, file: int) -> None:
         """Expect an answer on a file."""
-        self._holds[file] = Hold()
+        self._holds[file] = Grace()
 
     def forget_request(self, file: int) -> None:
         """Expect nothing more on one of the `awaited_files`, which is no longer watched."""
@@ -201,12 +201,12 @@ class Poller:
         for file in (key.fd for key, events in ready if events & EVENT_READ):
             is_first = file not in self._holds or self._holds[file]._patience == PATIENCE
             patience = PATIENCE if file in self.awaited_files else LAST_GRACE
-            self._holds[file] = Hold(patience, GRACE if is_first else 0.0)
+            self._holds[file] = Grace(patience, GRACE if is_first else 0.0)
 
-    def hold_of(self, files: Iterable[int]) -> Hold | None:
+    def hold_of(self, files: Iterable[int]) -> Grace | None:
         """Return the longest hold of the files that lead outside."""
         outside = filter(self.peers.is_outside, files)
-        holds = (self._holds.setdefault(file, Hold(LAST_GRACE, GRACE)) for file in outside)
+        holds = (self._holds.setdefault(file, Grace(LAST_GRACE, GRACE)) for file in outside)
         return max(holds, key=lambda hold: hold._end - hold.spent, default=None)
 
     # -- private -------------------------------------------------------------------------------

@@ -13,7 +13,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
 from foundation_lab.virtual_runtime.limits import MET, Limit
-from foundation_lab.virtual_runtime.real_io.poller import Hold, Watch, poller_of
+from foundation_lab.virtual_runtime.real_io.poller import Grace, RealWait, poller_of
 
 if TYPE_CHECKING:
     from selectors import SelectSelector as _Selector
@@ -33,7 +33,7 @@ async def start_child(loop: Any, *args: Any, **options: Any) -> Any:
         )
         raise NotImplementedError(message)
     MET.add(Limit.PROCESSES)
-    started, poller, hold = loop.create_future(), poller_of(loop.sim), Hold()
+    started, poller, hold = loop.create_future(), poller_of(loop.sim), Grace()
     kind = vars(asyncio.unix_events)["_UnixSubprocessTransport"]
     transport = kind(loop, *args, waiter=started, **options)
     child = transport.get_extra_info("subprocess")
@@ -44,7 +44,7 @@ async def start_child(loop: Any, *args: Any, **options: Any) -> Any:
             loop._children.remove(watch)
             loop.call_soon_threadsafe(transport._process_exited, child.returncode)
 
-    watch = Watch(check, hold=lambda: hold if _is_awaited(transport) else None)
+    watch = RealWait(check, hold=lambda: hold if _is_awaited(transport) else None)
     loop._children.append(watch)
     poller.add(watch)
     try:
@@ -73,7 +73,9 @@ class PolledSelector(_Selector):
         super().__init__()
         self._loop = loop
         self._poller = poller_of(loop.sim)
-        self._watch = Watch(self._check, self._files, lambda: self._poller.hold_of(self._files()))
+        self._watch = RealWait(
+            self._check, self._files, lambda: self._poller.hold_of(self._files())
+        )
         self._is_reported = False
 
     def register(self, fileobj: Any, events: int, data: Any = None) -> selectors.SelectorKey:

@@ -37,8 +37,8 @@ from foundation_lab.virtual_runtime.patching.time_functions import length_of_sle
 from foundation_lab.virtual_runtime.real_io.poller import (
     PATIENCE,
     STANDSTILL,
-    Hold,
-    Watch,
+    Grace,
+    RealWait,
     poller_of,
 )
 from foundation_lab.virtual_runtime.real_threads.thread_waits import (
@@ -52,7 +52,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
     from foundation_lab.simulation.engine import Simulation
-    from foundation_lab.virtual_runtime.clocks.clock import Clock
+    from foundation_lab.virtual_runtime.clocks.clock import VirtualClock
 
 POLL_INTERVAL: Final = 0.02
 """Real seconds between two checks by a thread that waits for another thread."""
@@ -89,7 +89,7 @@ _THREADS: Final[list[_Thread]] = []
 """The threads that are on a clock, or still in a wait that began on one; the oldest is first."""
 
 
-class RealThreads(Hold):
+class RealThreads(Grace):
     """Schedules the threads that are on one simulation's clock.
 
     It also acts as the `Participant` for the thread that runs the event loop.
@@ -100,14 +100,14 @@ class RealThreads(Hold):
         unwatched: Idle threads of earlier runs, which must not affect this run until they get work.
     """
 
-    def __init__(self, sim: Simulation, clock: Clock) -> None:
+    def __init__(self, sim: Simulation, clock: VirtualClock) -> None:
         super().__init__()
         self.sim = sim
         self.clock = clock
         self.is_running = False
         self.last_seen = 0.0
         self.unwatched: list[_Thread] = []
-        self._watch = Watch(self._check, hold=lambda: self if self._is_unsettled() else None)
+        self._watch = RealWait(self._check, hold=lambda: self if self._is_unsettled() else None)
         self._timer: Timer | None = None
         self._patches = ExitStack()
         self._has_patched_waits = False

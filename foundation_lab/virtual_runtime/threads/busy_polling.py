@@ -27,7 +27,7 @@ from typing import Any, Final
 from foundation_lab.units.instants import passed
 from foundation_lab.virtual_runtime.asyncio_loop.loop import END_OF_SLEEP
 from foundation_lab.virtual_runtime.asyncio_loop.standalone import StandaloneLoop
-from foundation_lab.virtual_runtime.clocks.clock import Clock
+from foundation_lab.virtual_runtime.clocks.clock import VirtualClock
 from foundation_lab.virtual_runtime.limits import MET, Limit
 from foundation_lab.virtual_runtime.patching.patches import Patch, replaced, undone_by
 from foundation_lab.virtual_runtime.threads.line_count import LineCount
@@ -73,7 +73,7 @@ SWITCH: Final = 50e-6
 _sleep: Final = asyncio.sleep
 
 
-def polling_patches(clock: Clock) -> Iterator[Patch]:
+def polling_patches(clock: VirtualClock) -> Iterator[Patch]:
     """Yield the replacements of the functions with which threads and tasks poll."""
     is_due = _COUNTED.is_due
 
@@ -221,12 +221,12 @@ class _Polls:
             self._forget_work()
         if is_due:
             self._line_count = LineCount(LINES, lambda: self._within_lines.update(self._counts))
-            Clock.when_read = _count_a_read
+            VirtualClock.when_read = _count_a_read
 
     def _forget_work(self) -> None:
         if self._line_count is not None:
             self._line_count.stop()
-        self._line_count = Clock.when_read = None
+        self._line_count = VirtualClock.when_read = None
         self._within_lines: dict[object, int] = {}  # the polls that came within `LINES`, by key
 
 
@@ -243,5 +243,5 @@ def _count_a_read() -> None:
     waits = Waits.active
     if waits is not None and waits.can_block():
         _COUNTED.follow_clock(waits)
-        if _COUNTED.is_late(Clock):
+        if _COUNTED.is_late(VirtualClock):
             _pause(waits)

@@ -18,7 +18,7 @@ from typing import Any, Final
 
 from foundation_lab.virtual_runtime.limits import MET, Limit
 from foundation_lab.virtual_runtime.patching.patches import Patch, StoredMethod
-from foundation_lab.virtual_runtime.real_io.poller import Hold, Watch
+from foundation_lab.virtual_runtime.real_io.poller import Grace, RealWait
 from foundation_lab.virtual_runtime.threads import windows_processes as windows
 from foundation_lab.virtual_runtime.threads.held_locks import for_this_thread
 from foundation_lab.virtual_runtime.threads.system_waits import (
@@ -91,14 +91,14 @@ def _spawn(waits: Waits, real: Any, *args: Any, **options: Any) -> Any:
 def _start(waits: Waits, real: Any, child: Any, *args: Any, **options: Any) -> None:
     """Start a process, and give it real time while the test sleeps."""
     _spawn(waits, real, child, *args, **options)
-    pid, hold = child.pid, Hold(BACKGROUND, standstill=0.0)
+    pid, hold = child.pid, Grace(BACKGROUND, standstill=0.0)
 
     def check() -> None:
         if _has_ended(pid) if hasattr(os, "waitid") else _has_exit_code(child):
             waits.poller.remove(watch)
 
     if isinstance(pid, int):  # not a mock
-        watch = Watch(check, hold=lambda: hold)
+        watch = RealWait(check, hold=lambda: hold)
         waits.children.append(watch)
         waits.poller.add(watch)
     if isinstance(child, Popen):
@@ -191,7 +191,7 @@ def _acquire(
         ask = for_this_thread(semaphore, ask, semaphore._is_mine, is_reentrant=is_reentrant)
     if not block:
         return ask()
-    hold = Hold()
+    hold = Grace()
     hold.limit_to(timeout)
     what = "a multiprocessing lock"
     return waits.until(ask, timeout, what, hold=lambda: hold if has_workers() else None)

@@ -18,7 +18,7 @@ from foundation_lab.virtual_runtime.asyncio_loop.standalone import StandaloneLoo
 from foundation_lab.virtual_runtime.patching.originals import running_thread
 from foundation_lab.virtual_runtime.patching.patches import replaced, undone_by
 from foundation_lab.virtual_runtime.patching.wrappers import in_place_of
-from foundation_lab.virtual_runtime.real_io.poller import Hold, Watch, poller_of
+from foundation_lab.virtual_runtime.real_io.poller import Grace, RealWait, poller_of
 from foundation_lab.virtual_runtime.tasks.tasks import Future, Numbered, settle
 from foundation_lab.virtual_runtime.threads.locks import VirtualLock
 from foundation_lab.virtual_runtime.threads.system_waits import Waits
@@ -29,7 +29,7 @@ if TYPE_CHECKING:
     from contextlib import AbstractContextManager
 
     from foundation_lab.simulation.engine import Simulation
-    from foundation_lab.virtual_runtime.clocks.clock import Clock
+    from foundation_lab.virtual_runtime.clocks.clock import VirtualClock
 
 OF_ANOTHER_TEST: Final = (
     "Event loop is closed: it belongs to another simulation, possibly from an earlier test. "
@@ -50,7 +50,7 @@ _LOOPS: Final = Numbered()
 
 
 @contextmanager
-def event_loops(sim: Simulation, clock: Clock) -> Iterator[None]:
+def event_loops(sim: Simulation, clock: VirtualClock) -> Iterator[None]:
     """Create event loops on the simulation's clock; those of other simulations count as closed."""
     home = running_thread()
 
@@ -251,7 +251,7 @@ def _has_real_threads(executor: Executor) -> bool:
 
 
 def _hold_the_clock(sim: Simulation, *, until: asyncio.Future[Any]) -> None:
-    poller, hold = poller_of(sim), Hold()
-    watch = Watch(lambda: None, hold=lambda: None if until.get_loop().is_closed() else hold)
+    poller, hold = poller_of(sim), Grace()
+    watch = RealWait(lambda: None, hold=lambda: None if until.get_loop().is_closed() else hold)
     poller.add(watch)
     until.add_done_callback(lambda _: poller.remove(watch))

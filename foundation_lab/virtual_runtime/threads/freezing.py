@@ -21,7 +21,7 @@ from weakref import WeakSet
 
 from foundation_lab.simulation.kernel.process import ABANDONED
 from foundation_lab.simulation.kernel.timer import Timer
-from foundation_lab.simulation.kernel.waiting import Wait, trigger
+from foundation_lab.simulation.kernel.waiting import DescribedWait, trigger
 from foundation_lab.simulation.kill_owned import end_process
 from foundation_lab.virtual_runtime.asyncio_loop.loop import VirtualLoop
 from foundation_lab.virtual_runtime.patching.patches import replaced
@@ -149,7 +149,7 @@ def leave_queues(target: object, frames: list[FrameType]) -> None:
         target: The event for which it waits.
         frames: Its frames; none if it has not begun.
     """
-    if isinstance(target, Wait) and target.on_abandon is not None:
+    if isinstance(target, DescribedWait) and target.on_abandon is not None:
         target.on_abandon()
     for frame in frames:
         if frame.f_code is IN_A_CONDITION:

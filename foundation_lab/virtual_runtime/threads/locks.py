@@ -14,7 +14,7 @@ from contextlib import ExitStack, contextmanager
 from typing import TYPE_CHECKING, Any, ClassVar, Final, NoReturn
 
 from foundation_lab.simulation.kernel.timer import Timer
-from foundation_lab.simulation.kernel.waiting import Wait
+from foundation_lab.simulation.kernel.waiting import DescribedWait
 from foundation_lab.telemetry.real_threads import acquire_really, new_lock
 from foundation_lab.virtual_runtime.patching.originals import running_thread
 
@@ -40,7 +40,7 @@ class VirtualLock:
     def __init__(self) -> None:
         self._real = new_lock()
         self._holder: int | None = None
-        self._waiters: deque[tuple[Wait, int]] = deque()
+        self._waiters: deque[tuple[DescribedWait, int]] = deque()
 
     def acquire(self, blocking: bool = True, timeout: float = -1) -> bool:  # noqa: FBT001, FBT002
         """Acquire the lock, and return whether that succeeded; see `threading.Lock`."""
@@ -122,7 +122,7 @@ class VirtualLock:
         # `Condition.wait` acquires a second time a lock that the thread itself holds.
         holder = name_of_thread(self._holder)
         words = "a notification" if self._holder == me else f"a lock that {holder} holds"
-        waiter = (Wait if timeout > 0 else EndlessWait)(scheduler.sim, words)
+        waiter = (DescribedWait if timeout > 0 else EndlessWait)(scheduler.sim, words)
         self._waiters.append((waiter, me))
         if timeout > 0:
             waiter.timer = Timer(
@@ -223,7 +223,7 @@ class VirtualRLock:
         self._owner, self._count = state
 
 
-class EndlessWait(Wait):
+class EndlessWait(DescribedWait):
     """A wait for a lock without a timeout; `on_release` is called when the thread gets the lock."""
 
     on_release: Callable[[], None] | None = None
@@ -243,7 +243,7 @@ def block_the_caller(event: Any) -> None:
     scheduler.block(event)
 
 
-def cancel_timer(wait: Wait) -> None:
+def cancel_timer(wait: DescribedWait) -> None:
     """Cancel the timeout of a wait, if it has one."""
     if wait.timer is not None:
         wait.timer.cancel()
@@ -311,6 +311,6 @@ def _is_in_trio() -> bool:
     return hasattr(context, "runner") and not hasattr(context, "task")
 
 
-def _give_up(waiter: Wait) -> None:
+def _give_up(waiter: DescribedWait) -> None:
     if not waiter.triggered:
         waiter.succeed(value=False)

@@ -26,9 +26,9 @@ from foundation_lab.virtual_runtime.patching.originals import running_thread
 from foundation_lab.virtual_runtime.real_io.poller import (
     GRACE,
     LAST_GRACE,
-    Hold,
+    Grace,
     Poller,
-    Watch,
+    RealWait,
     poller_of,
 )
 from foundation_lab.virtual_runtime.threads import leftovers
@@ -73,7 +73,7 @@ def has_a_new_job(body: ThreadBody) -> bool:
     return _waiter_in(frames) is not None and leftovers.awaited_queue(frames) is not None
 
 
-def watch_listeners(poller: Poller) -> Watch | None:
+def watch_listeners(poller: Poller) -> RealWait | None:
     """Let a simulation poll the parked listeners; return the watch, if there are any."""
     waits = {each: each.wait for each in _parked_here() if isinstance(each.wait, EndlessWatch)}
     if not waits:
@@ -87,7 +87,7 @@ def watch_listeners(poller: Poller) -> Watch | None:
                 parked.poll(wait)
 
     hold = _BriefHold(LAST_GRACE, GRACE) if any(each.is_outside for each in waits) else None
-    poller.add(watch := Watch(check, hold=lambda: hold))
+    poller.add(watch := RealWait(check, hold=lambda: hold))
     return watch
 
 
@@ -231,7 +231,7 @@ class ParkedThread:
             scheduler.adopt(self.body, self.thread)
 
 
-class _BriefHold(Hold):
+class _BriefHold(Grace):
     """The real time for listeners of other processes, from which most tests expect nothing."""
 
     def lasts(self, lead: float, silence: float) -> bool:

@@ -24,9 +24,9 @@ from types import ModuleType
 from typing import TYPE_CHECKING, Any, Final
 
 from foundation_lab._user_code.own_code import PRODUCT
-from foundation_lab.simulation.kernel.waiting import Wait, trigger
+from foundation_lab.simulation.kernel.waiting import DescribedWait, trigger
 from foundation_lab.virtual_runtime.asyncio_loop.loop import Idle, VirtualLoop
-from foundation_lab.virtual_runtime.real_io.poller import Watch, poller_of
+from foundation_lab.virtual_runtime.real_io.poller import RealWait, poller_of
 from foundation_lab.virtual_runtime.threads import leftovers
 from foundation_lab.virtual_runtime.threads.body import mark_as_ended
 from foundation_lab.virtual_runtime.threads.locks import VirtualLock
@@ -57,7 +57,11 @@ def can_be_paused(process: Any) -> bool:
     body, target = process._generator, process._target
     if not (process.is_alive and process.daemon) or body.loop is None or body.program is not None:
         return False
-    return isinstance(target, Idle) or not isinstance(target, Wait) or _is_in_a_selector(target)
+    return (
+        isinstance(target, Idle)
+        or not isinstance(target, DescribedWait)
+        or _is_in_a_selector(target)
+    )
 
 
 def worth_keeping(processes: list[Any], most: int = MOST_PAUSED) -> list[Any]:
@@ -153,7 +157,7 @@ class PausedLoop:
             self._undo.callback(trigger, target)
         selector = self._loop._selector
         if len(selector._files()) > 1:  # the first is the loop's own wake-up socket
-            watch = Watch(lambda: self.resume() if selector.select(0) else None)
+            watch = RealWait(lambda: self.resume() if selector.select(0) else None)
             poller.add(watch)
             self._undo.callback(poller.remove, watch)
         self._resume_before("_write_to_self")
@@ -196,4 +200,4 @@ class _DirectReferences(leftovers.References):
 
 
 def _is_in_a_selector(target: object) -> bool:
-    return isinstance(target, Wait) and target.description == IN_A_SELECTOR
+    return isinstance(target, DescribedWait) and target.description == IN_A_SELECTOR

@@ -24,7 +24,7 @@ from foundation_lab.virtual_runtime.patching.dispatch import real
 from foundation_lab.virtual_runtime.patching.originals import running_thread
 from foundation_lab.virtual_runtime.patching.patches import Patch, replaced
 from foundation_lab.virtual_runtime.patching.wrappers import in_place_of
-from foundation_lab.virtual_runtime.real_io.poller import GRACE, LAST_GRACE, PATIENCE, Hold
+from foundation_lab.virtual_runtime.real_io.poller import GRACE, LAST_GRACE, PATIENCE, Grace
 from foundation_lab.virtual_runtime.tasks.tasks import Numbered
 from foundation_lab.virtual_runtime.threads.locks import VirtualLock, exit_stack_of_thread
 from foundation_lab.virtual_runtime.threads.paused_loops import IN_A_SELECTOR
@@ -192,7 +192,7 @@ def _shift_timers(loop: Any, seconds: float) -> None:
         handle._when += seconds
 
 
-class OlderThreads(Hold):
+class OlderThreads(Grace):
     """All real threads except the running one; each is assumed to be idle at first."""
 
     def __init__(self) -> None:

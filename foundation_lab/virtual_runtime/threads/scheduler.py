@@ -26,7 +26,7 @@ from foundation_lab.virtual_runtime.patching.dispatch import real
 from foundation_lab.virtual_runtime.patching.originals import running_thread
 from foundation_lab.virtual_runtime.patching.patches import replaced
 from foundation_lab.virtual_runtime.patching.time_functions import length_of_sleep
-from foundation_lab.virtual_runtime.real_io.poller import Hold, Watch, poller_of
+from foundation_lab.virtual_runtime.real_io.poller import Grace, RealWait, poller_of
 from foundation_lab.virtual_runtime.tasks.blocking import (
     block_the_loop,
     resume_running_loop,
@@ -122,7 +122,7 @@ class ThreadScheduler:
         self.main_ident = running_thread()
         self.names: dict[int | None, str] = {}
         self.sent_exceptions: dict[int, Any] = {}
-        self.listening: Watch | None = None
+        self.listening: RealWait | None = None
         self.switches = 0
         self.time_slices: TimeSlices | None = None
         self._processes: dict[Process, threading.Thread | None] = {}
@@ -139,7 +139,7 @@ class ThreadScheduler:
         self.starts_lasting = False
         self.keeps_idle = poller_of(sim).is_of_a_suite
         self.is_ending = False
-        self.outside: Hold | None = None
+        self.outside: Grace | None = None
         self._refusals = 0
         self._late_jobs = 0
         self._shut_pools: WeakSet[Any] | None = None
@@ -210,7 +210,7 @@ class ThreadScheduler:
         poller.wake()
         watch = None
         if self.outside is not None and not is_a_sleep:
-            poller.add(watch := Watch(lambda: None, hold=lambda: self.outside))
+            poller.add(watch := RealWait(lambda: None, hold=lambda: self.outside))
         try:
             value = self.sim.run(until=event)
         except DeadlockError:

@@ -18,7 +18,7 @@ from typing import Any, Final
 from foundation_lab.virtual_runtime.patching.c_functions import is_supported
 from foundation_lab.virtual_runtime.patching.patches import MethodsInC, Patch
 from foundation_lab.virtual_runtime.patching.wrappers import in_place_of
-from foundation_lab.virtual_runtime.real_io.poller import Watch
+from foundation_lab.virtual_runtime.real_io.poller import RealWait
 from foundation_lab.virtual_runtime.threads.locks import VirtualLock, exit_stack_of_thread
 from foundation_lab.virtual_runtime.threads.real_loops import OlderLoop
 from foundation_lab.virtual_runtime.threads.system_waits import Waits
@@ -75,7 +75,7 @@ def _wait_for_put(queue: Any, timeout: float) -> bool:
     waits: Any = Waits.active
     lock, waiters, others = VirtualLock(), _WAITERS.setdefault(id(queue), deque()), OlderLoop()
     hold, poller = others or None, waits.poller
-    watch = Watch(check, hold=lambda: hold)
+    watch = RealWait(check, hold=lambda: hold)
 
     def leave() -> None:
         poller.remove(watch)

@@ -26,7 +26,13 @@ from foundation_lab.virtual_runtime.patching.originals import fcntl, running_thr
 from foundation_lab.virtual_runtime.patching.patches import replaced
 from foundation_lab.virtual_runtime.patching.wrappers import in_place_of
 from foundation_lab.virtual_runtime.real_io.peers import borrowed, inode_of
-from foundation_lab.virtual_runtime.real_io.poller import PATIENCE, Hold, Poller, Watch, poller_of
+from foundation_lab.virtual_runtime.real_io.poller import (
+    PATIENCE,
+    Grace,
+    Poller,
+    RealWait,
+    poller_of,
+)
 from foundation_lab.virtual_runtime.threads.held_locks import Holder, note_holder
 from foundation_lab.virtual_runtime.threads.locks import (
     EndlessWait,
@@ -80,9 +86,9 @@ class Waits:
     def __init__(self, sim: Simulation, block: Callable[[Any], object]) -> None:
         self._sim = ref(sim)
         self.block = block
-        self.children: list[Watch] = []
+        self.children: list[RealWait] = []
         self._thread = running_thread()
-        self._unanswered: dict[tuple[int, ...], Hold] = {}
+        self._unanswered: dict[tuple[int, ...], Grace] = {}
 
     @property
     def sim(self) -> Simulation:
@@ -126,10 +132,10 @@ class Waits:
         """
         key = tuple(files)
         # A thread that polls in vain continues its hold, so that the hold ends at some time.
-        hold = self._unanswered.pop(key, None) or Hold(PATIENCE if _is_in_a_thread() else inf)
+        hold = self._unanswered.pop(key, None) or Grace(PATIENCE if _is_in_a_thread() else inf)
         hold.limit_to(None if is_outside else timeout)
 
-        def hold_if_outside() -> Hold | None:
+        def hold_if_outside() -> Grace | None:
             return hold if is_outside or any(map(self.poller.peers.is_outside, key)) else None
 
         wait = partial(self.until, files=lambda: key, hold=hold_if_outside)
@@ -145,7 +151,7 @@ class Waits:
         return result
 
     def until(self, ask: Callable[[], Any], timeout: float | None, what: str, **parts: Any) -> Any:
-        """Block until `ask` returns something true, and return it; `parts` are those of `Watch`.
+        """Block until `ask` returns something true, and return it; `parts` are those of `RealWait`.
 
         An infinite `timeout` stands for one that `ask` checks itself.
         """
@@ -167,7 +173,7 @@ class Waits:
             if result:
                 wake()
 
-        watch = Watch(check, **parts)
+        watch = RealWait(check, **parts)
 
         def stop_waiting() -> None:
             self.poller.remove(watch)
@@ -194,7 +200,7 @@ class EndlessWatch(EndlessWait):
         files: The identity of each file by its descriptor; none for a lock or a process.
     """
 
-    def __init__(self, sim: Simulation, description: str, watch: Watch) -> None:
+    def __init__(self, sim: Simulation, description: str, watch: RealWait) -> None:
         super().__init__(sim, description)
         self.watch = watch
         self.files = {file: _identity_of(file) for file in watch.files()}
@@ -378,7 +384,7 @@ def _lock(waits: Waits, real: Any, file: Any, operation: int, *region: int) -> N
     if operation not in {fcntl.LOCK_SH, fcntl.LOCK_EX}:
         real(file, operation, *region)
     elif not try_to_lock():
-        number, hold = descriptor_of(file), Hold()
+        number, hold = descriptor_of(file), Grace()
         _HELD.pop(number, None)
         what = "a file lock"
         waits.until(try_to_lock, None, what, hold=lambda: None if _is_held_here(number) else hold)

@@ -23,8 +23,8 @@ from foundation_lab.testing import (
     settings,
     wait_for,
 )
-from foundation_lab.testing.clocks.instant_hooks import Window
-from foundation_lab.testing.clocks.wall_clock import Watch
+from foundation_lab.testing.clocks.instant_hooks import WindowEnd
+from foundation_lab.testing.clocks.wall_clock import RealTimeWatch
 from foundation_lab.virtual_runtime.virtual_time import virtual_time
 from tests.platforms import WINDOWS, not_on_windows
 from tests.testing.world import Ping, says
@@ -281,27 +281,27 @@ with Watch(60.0):
 
 def test_a_block_that_checks_expired_is_not_interrupted() -> None:
     for _ in range(50):
-        with Watch(0.0005) as watch:
+        with RealTimeWatch(0.0005) as watch:
             work = 0
             while not watch.expired:
                 work += 1
 
 
 def test_a_watch_does_not_suppress_other_interrupts() -> None:
-    with pytest.raises(KeyboardInterrupt), Watch(60.0):
+    with pytest.raises(KeyboardInterrupt), RealTimeWatch(60.0):
         raise KeyboardInterrupt
 
 
 def test_a_watch_calls_the_previous_sigint_handler() -> None:
     before = signal.getsignal(signal.SIGINT)
-    with pytest.raises(KeyboardInterrupt), Watch(60.0):
+    with pytest.raises(KeyboardInterrupt), RealTimeWatch(60.0):
         signal.raise_signal(signal.SIGINT)
     assert signal.getsignal(signal.SIGINT) is before
 
 
 def test_nested_watches_end_their_own_blocks() -> None:
-    with Watch(0.005) as outer:
-        with Watch(60.0) as inner:
+    with RealTimeWatch(0.005) as outer:
+        with RealTimeWatch(60.0) as inner:
             while True:
                 time.monotonic()
         pytest.fail("the inner block must not end it")
@@ -312,7 +312,7 @@ def test_nested_watches_end_their_own_blocks() -> None:
 def test_a_watch_works_if_the_process_ignores_sigint() -> None:
     before = signal.signal(signal.SIGINT, signal.SIG_IGN)  # as in a background job of a shell
     try:
-        with Watch(0.005) as watch:
+        with RealTimeWatch(0.005) as watch:
             while True:
                 time.monotonic()
         signal.raise_signal(signal.SIGINT)
@@ -363,7 +363,7 @@ def test_a_wait_ended_by_an_exception_leaves_no_queue_entry(sim: Simulation) -> 
 
 def test_timeouts_alone_do_not_keep_a_simulation_running(sim: Simulation) -> None:
     assert nothing_left(sim)
-    first, second = Window(sim, 5.0), Window(sim, 7.0)
+    first, second = WindowEnd(sim, 5.0), WindowEnd(sim, 7.0)
     assert nothing_left(sim)
     timer = sim.call_in(3.0, list)
     assert not nothing_left(sim)

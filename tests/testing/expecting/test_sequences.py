@@ -13,7 +13,7 @@ from foundation_lab.simulation.engine import Simulation
 from foundation_lab.telemetry.record import AdHoc, Record
 from foundation_lab.testing import assert_event, assert_sequence, bind, step
 from foundation_lab.testing.expecting.expected_event import Wanted, wanted_event
-from foundation_lab.testing.expecting.steps import Rules, Search, SequenceStep
+from foundation_lab.testing.expecting.steps import Rules, SequenceStep, StepSearch
 from tests.testing.world import Ping, change, says
 
 if TYPE_CHECKING:
@@ -298,7 +298,7 @@ def test_the_search_agrees_with_trying_all_combinations(
 ) -> None:
     wanted, records = sought(steps), happened(events)
     rules = Rules(order=order, gap=gap, total=total)
-    search = Search([SequenceStep(one) for one in wanted], rules, 0.0)
+    search = StepSearch([SequenceStep(one) for one in wanted], rules, 0.0)
     ended = None
     for record in records:
         search.take(record)
@@ -309,7 +309,7 @@ def test_the_search_agrees_with_trying_all_combinations(
 
 def test_the_search_merges_equivalent_partial_matches() -> None:
     steps = [SequenceStep(wanted_event("shop.x", {"id": bind("p")})) for _ in range(6)]
-    search = Search(steps, Rules(order="none"), 0.0)
+    search = StepSearch(steps, Rules(order="none"), 0.0)
     for record in happened([("x", f"{number}", 0.0) for number in range(60)]):
         search.take(record)
     assert len(search._beginnings) < 600

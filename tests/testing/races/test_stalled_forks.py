@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from foundation_lab.testing.races.rounds.snapshots import Snapshot, SnapshotError
+from foundation_lab.testing.races.rounds.snapshots import ProcessSnapshot, SnapshotError
 from tests.plugins import WITHOUT_SLOW_PLUGINS
 
 pytest_plugins = ["pytester"]
@@ -67,7 +67,7 @@ def wait_for_a_file(_):
 def test_waiting_for_a_lock_is_a_stall_but_waiting_for_a_file_is_not():
     lock = threading.Lock()
     lock.acquire()
-    snapshot = Snapshot(lock, prepare=list)
+    snapshot = ProcessSnapshot(lock, prepare=list)
     try:
         with pytest.raises(SnapshotError, match=r"is blocked in \S*test_stalled_forks.py:\d+\. "):
             snapshot.call(wait_for_a_lost_thread, check=list, longest_stall=0.2)

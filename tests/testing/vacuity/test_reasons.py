@@ -11,7 +11,7 @@ from foundation_lab.telemetry import events
 from foundation_lab.testing import VacuousWait
 from foundation_lab.testing.expecting.expected_event import wanted_event
 from foundation_lab.testing.vacuity.activity import (
-    Period,
+    ListeningTime,
     services_in,
     unstarted_users,
     why_too_early,
@@ -19,7 +19,7 @@ from foundation_lab.testing.vacuity.activity import (
 from foundation_lab.testing.vacuity.event_names import why_no_event
 from foundation_lab.testing.vacuity.field_values import why_no_match
 from foundation_lab.testing.vacuity.guard import warn_if_vacuous
-from foundation_lab.testing.vacuity.subject import Subject
+from foundation_lab.testing.vacuity.subject import CheckedRun
 
 CHANGE = "circuit_breaker.state_change"
 
@@ -33,7 +33,7 @@ def shop():
     labels = {"till": "dbs", "state": "settled"}
     sim.telemetry.emit("shop.paid", {"amount": 0.1 + 0.2, "number": 1e15}, labels)
     sim.telemetry.emit("request.mine")
-    return Subject(sim)
+    return CheckedRun(sim)
 
 
 @pytest.mark.parametrize(
@@ -81,19 +81,19 @@ def test_name_in_the_family_of_a_component_is_in_doubt_before_its_first_event(sh
 
 
 def test_recording_knows_its_services_and_the_families_that_it_has(shop):
-    recorded = Subject(shop._recording)
+    recorded = CheckedRun(shop._recording)
     assert recorded.parts == shop.parts
     assert (recorded.is_imported, recorded.is_empty_recording) == (False, False)
     sim = Simulation()
     Retry(sim, "retry")
     sim.telemetry.emit(events.circuit_breaker.StateChange("own", "closed", "open", "by hand"))
-    assert why_no_event(wanted_event("circuit_breaker.call_success"), Subject(sim)) is None
+    assert why_no_event(wanted_event("circuit_breaker.call_success"), CheckedRun(sim)) is None
 
 
 def test_simulation_without_components_may_emit_anything_but_its_empty_recording_not():
     sim, name = Simulation(), wanted_event("retry.exhausted")
-    assert why_no_event(name, Subject(sim)) is None
-    assert why_no_event(name, Subject(sim.recording)) == "nothing in this run emits retry events"
+    assert why_no_event(name, CheckedRun(sim)) is None
+    assert why_no_event(name, CheckedRun(sim.recording)) == "nothing in this run emits retry events"
 
 
 @pytest.mark.parametrize(
@@ -146,21 +146,27 @@ def test_name_that_only_recorded_events_have_is_known():
     CircuitBreaker(sim, "breaker")
     sim.telemetry.emit(events.circuit_breaker.StateChange("own", "closed", "open", "by hand"))
     rejected = wanted_event("circuit_breaker.call_rejected", {"service_id": "own"})
-    assert why_no_match(rejected, Subject(sim)) is None
+    assert why_no_match(rejected, CheckedRun(sim)) is None
 
 
 def test_value_is_not_called_unknown_if_the_run_has_no_names_or_keeps_no_events():
     nobody, sim = wanted_event(CHANGE, {"service_id": "nobody"}), Simulation(keep="aggregates")
     CircuitBreaker(sim, "breaker")
-    assert why_no_match(nobody, Subject(sim)) is why_no_match(nobody, Subject(Simulation())) is None
+    assert (
+        why_no_match(nobody, CheckedRun(sim))
+        is why_no_match(nobody, CheckedRun(Simulation()))
+        is None
+    )
 
 
 def test_name_of_a_component_is_no_misspelling_of_a_recorded_value():
     sim = Simulation()
     sim.telemetry.emit("shop.paid", {}, {"by": "workers"})
-    assert "did you mean" in why_no_match(wanted_event("shop.paid", {"by": "worker"}), Subject(sim))
+    assert "did you mean" in why_no_match(
+        wanted_event("shop.paid", {"by": "worker"}), CheckedRun(sim)
+    )
     Retry(sim, "worker")
-    assert why_no_match(wanted_event("shop.paid", {"by": "worker"}), Subject(sim)) is None
+    assert why_no_match(wanted_event("shop.paid", {"by": "worker"}), CheckedRun(sim)) is None
 
 
 @pytest.mark.parametrize(
@@ -177,7 +183,7 @@ def test_earlier_work_counts_as_idle_unless_only_new_work_does_or_an_event_came(
     sim = Simulation()
     db = Backend(sim, "db", service_time=1)
     sim.process(db.request())
-    period = Period(sim)
+    period = ListeningTime(sim)
     assert "did not run during" in period.why_idle()
     assert period.why_idle(only_new_work=True) is None
     sim.telemetry.emit("shop.paid")
@@ -212,7 +218,7 @@ def test_other_simulation_is_suspected_only_if_the_watched_one_was_never_used(
     }
     for name in before:
         actions[name]()
-    period = Period(sim)
+    period = ListeningTime(sim)
     for name in meanwhile:
         actions[name]()
     Simulation().run(until=1)

@@ -273,7 +273,7 @@ def test_a_child_process_has_time_to_work_while_the_test_sleeps(virtual_time):
     [(1, -5, True), (3, 0.1, True), (3, 0, False), (61, 5, False), (61, float("inf"), True)],
 )
 def test_a_hold_stops_the_clock_then_keeps_pace_then_ends(spent, lead, lasts):
-    hold = poller.Hold()
+    hold = poller.Grace()
     hold.spent = spent
     assert hold.lasts(lead, 0) is lasts
 

@@ -180,7 +180,7 @@ def test_the_clock_stands_while_a_subprocess_works(sim, run):
 
 @not_on_windows("cannot start subprocesses")
 def test_a_timeout_ends_the_wait_for_a_subprocess_that_hangs(sim, run, monkeypatch):
-    monkeypatch.setattr(system, "Hold", partial(poller.Hold, standstill=0.0))
+    monkeypatch.setattr(system, "Grace", partial(poller.Grace, standstill=0.0))
 
     async def main():
         child = await asyncio.create_subprocess_exec("cat", stdin=-1)

@@ -15,7 +15,7 @@ import pytest
 from foundation_lab import Simulation
 from foundation_lab.errors import DeadlockError
 from foundation_lab.testing import virtual_time
-from foundation_lab.virtual_runtime.real_io.poller import Hold
+from foundation_lab.virtual_runtime.real_io.poller import Grace
 from foundation_lab.virtual_runtime.threads import preexisting_locks
 from tests.virtual_runtime.blocks import in_a_real_thread, in_a_thread, started
 
@@ -132,7 +132,7 @@ def test_a_real_thread_uses_the_real_lock(shop):
 
 
 def test_real_threads_hold_the_clock_while_a_lock_of_a_module_is_awaited(shop, wall, monkeypatch):
-    monkeypatch.setattr(preexisting_locks, "OlderLoop", Hold)  # as if a real thread were busy
+    monkeypatch.setattr(preexisting_locks, "OlderLoop", Grace)  # as if a real thread were busy
     with virtual_time(Simulation()) as sim, shop.LOCK:
         assert in_a_thread(lambda: shop.LOCK.acquire(timeout=3)) is False
     assert (sim.now, wall.now) == (3, 3)

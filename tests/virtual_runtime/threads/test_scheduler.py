@@ -19,7 +19,7 @@ from foundation_lab import Simulation, virtual_threads
 from foundation_lab.errors import DeadlockError
 from foundation_lab.telemetry import real_threads
 from foundation_lab.testing import virtual_time
-from foundation_lab.virtual_runtime.real_io.poller import Hold, Watch, poller_of
+from foundation_lab.virtual_runtime.real_io.poller import Grace, RealWait, poller_of
 from foundation_lab.virtual_runtime.threads.locks import VirtualLock
 from foundation_lab.virtual_runtime.threads.scheduler import ENDED
 from tests.virtual_runtime.blocks import in_a_real_thread, in_a_thread, started, suite
@@ -377,7 +377,7 @@ def test_thread_that_the_cleanup_of_a_terminated_one_starts_is_terminated_too():
 
 
 def test_real_threads_hold_the_clock_during_waits_but_not_during_sleeps(wall, virtual):
-    VirtualLock.scheduler.outside = Hold()
+    VirtualLock.scheduler.outside = Grace()
     threading.Event().wait(3)
     assert wall.now == 3
     time.sleep(60)
@@ -387,7 +387,7 @@ def test_real_threads_hold_the_clock_during_waits_but_not_during_sleeps(wall, vi
 def test_real_threads_of_an_earlier_test_do_not_hold_the_clock(wall):
     with suite() as sim:
         started(threading.Event().wait, daemon=True)
-        VirtualLock.scheduler.outside = Hold()
+        VirtualLock.scheduler.outside = Grace()
     with suite(sim):
         threading.Event().wait(3)
         VirtualLock.scheduler.forget_lasting()
@@ -409,7 +409,7 @@ def test_only_a_full_pool_of_real_threads_holds_the_clock():
 def test_file_that_the_main_program_has_written_is_polled_before_its_sleep():
     with virtual_time(Simulation()) as sim:
         times = []
-        watch = Watch(lambda: times.append(sim.now))
+        watch = RealWait(lambda: times.append(sim.now))
         poller_of(sim).add(watch)
         sim.timeout(9)
         time.sleep(1)

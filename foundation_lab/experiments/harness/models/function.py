@@ -86,7 +86,7 @@ if TYPE_CHECKING:
     from foundation_lab.experiments.harness.settings import Overrides, Setting
     from foundation_lab.recording.retention import Keep
     from foundation_lab.simulation.run_to_end import Live
-    from foundation_lab.simulation.simpy_recording.run import Run
+    from foundation_lab.simulation.simpy_recording.run import RecordedRun
 
 _T = TypeVar("_T")
 
@@ -826,7 +826,7 @@ def _drained(result: Any, sim: Simulation, permit: Permit) -> Any:
     return result._replace(defects=defects, cautions=cautions) if has_findings else result.result
 
 
-def _drained_plain(result: Recording, plain: Run, permit: Permit) -> Recording:
+def _drained_plain(result: Recording, plain: RecordedRun, permit: Permit) -> Recording:
     """Return the recording of a plain SimPy model with what becomes of its open spans."""
     own = plain.in_own_unit
     if own is None or (len(own), own.facts.name) != (len(result), result.facts.name):

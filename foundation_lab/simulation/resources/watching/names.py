@@ -47,7 +47,7 @@ _WITHOUT_RESOURCES: Final = (
 )  # fmt: skip
 
 
-class Origin:
+class CreationSite:
     """A new resource, and the code of the model that created it.
 
     Attributes:
@@ -74,7 +74,7 @@ class Origin:
         return f"{self.kind} in line {self._line}{function}"
 
 
-class Names:
+class ResourceNames:
     """Gives each resource of one run a name of its own."""
 
     def __init__(self) -> None:
@@ -82,7 +82,7 @@ class Names:
         self._searches: Counter[object] = Counter()
         self._last: dict[object, str] = {}
 
-    def of(self, origins: Sequence[Origin]) -> list[str]:
+    def of(self, origins: Sequence[CreationSite]) -> list[str]:
         """Return names for new resources.
 
         A name is the resource's attribute `name`, or else the shortest end of a route that leads
@@ -130,12 +130,12 @@ def _is_constructor(frame: FrameType) -> bool:
     return frame.f_code.co_name in {"__init__", "__post_init__"}
 
 
-def _variables(origins: Sequence[Origin]) -> dict[Origin, str]:
+def _variables(origins: Sequence[CreationSite]) -> dict[CreationSite, str]:
     """Return the best name of each resource that a variable leads to."""
     wanted = {id(origin.resource) for origin in origins}
     in_frame: dict[FrameType, dict[int, list[Route]]] = {}
     made_at = Counter(origin.calls for origin in origins)
-    choices: dict[Origin, list[str]] = {}
+    choices: dict[CreationSite, list[str]] = {}
     for origin in origins:
         routes = []
         # The caller of a constructor knows more than `self`, such as the place in a list.

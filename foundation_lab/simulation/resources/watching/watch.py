@@ -21,8 +21,8 @@ from foundation_lab.simulation.resources import resources
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from foundation_lab.simulation.simpy_recording.run import Run
-    from foundation_lab.simulation.simpy_recording.stores import Ledger
+    from foundation_lab.simulation.simpy_recording.run import RecordedRun
+    from foundation_lab.simulation.simpy_recording.stores import ItemStays
 
 Since = tuple[int, float, "str | None", str]
 """The number of a request, the time at which its wait or hold began, its process and its action."""
@@ -34,7 +34,7 @@ _STEPS_OF_SIMPY: Final = frozenset({"_do_put", "_do_get"})
 """The methods in which a store changes its items for a put or a get."""
 
 
-class Watch:
+class ContainerWatch:
     """Emits the changes of a container; its subclasses do so for a store and for a resource.
 
     Attributes:
@@ -44,7 +44,7 @@ class Watch:
         has_missed_a_grant: Whether the model has given a slot away without a request in the queue.
     """
 
-    def __init__(self, run: Run, resource: Any, kind: str) -> None:
+    def __init__(self, run: RecordedRun, resource: Any, kind: str) -> None:
         self.resource, self.kind = resource, kind
         self.name: str | None = None
         self.created = float(run.env._now)
@@ -258,7 +258,7 @@ class Watch:
         )  # fmt: skip
 
 
-class StoreWatch(Watch):
+class StoreWatch(ContainerWatch):
     """Emits the changes of a store, also those that the model makes to its list of items.
 
     Attributes:
@@ -266,7 +266,7 @@ class StoreWatch(Watch):
         ledger: The stays of the items.
     """
 
-    ledger: Ledger
+    ledger: ItemStays
     last_level = 0
     _items: _Items | None = None
     _watches_get = False
@@ -363,7 +363,7 @@ class StoreWatch(Watch):
             self.replace_items()
 
 
-class SlotWatch(Watch):
+class SlotWatch(ContainerWatch):
     """Emits the changes of a resource, whose requests hold a slot after their wait."""
 
     def compare(self) -> None:

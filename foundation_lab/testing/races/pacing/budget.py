@@ -33,7 +33,7 @@ SHORTEST_TURN: Final = 0.1
 """Seconds below which the change to another test, with its fixtures, costs more than its turn."""
 
 
-class Budget:
+class SearchBudget:
     """Shares the budget equally among the searches; what one does not need goes to the others.
 
     Args:

@@ -14,7 +14,7 @@ from typing import Final
 import pytest
 
 from foundation_lab.testing.pytest_runs.real_time_limit import watchdog_of
-from foundation_lab.testing.races.pacing.progress import Progress
+from foundation_lab.testing.races.pacing.progress import SearchProgress
 from foundation_lab.virtual_runtime.patching.originals import CLOCKS
 
 now: Callable[[], float] = partial(CLOCKS["monotonic"])
@@ -55,7 +55,7 @@ class Pace:
 
     def __init__(self, config: pytest.Config) -> None:
         self.end = inf
-        self.progress = Progress(config, now())
+        self.progress = SearchProgress(config, now())
         self._config = config
         self._grace = 0.0
         self._deadline = inf
@@ -69,7 +69,7 @@ class Pace:
         """Set the budget, of which some seconds are spent already."""
         began = now() - spent
         self.end = began + seconds
-        self.progress = Progress(self._config, began, seconds)
+        self.progress = SearchProgress(self._config, began, seconds)
         self._grace = min(max(GRACE * seconds, SHORTEST_GRACE), LONGEST_GRACE)
 
     @contextmanager

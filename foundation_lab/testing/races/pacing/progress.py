@@ -28,7 +28,7 @@ PAUSE_GROWTH: Final = 0.25
 """Between these bounds, the pause is this share of the time so far."""
 
 
-class Progress:
+class SearchProgress:
     """Shows how far the searches are.
 
     Args:

@@ -51,7 +51,7 @@ def ignore_further_interrupts(config: pytest.Config) -> None:
             signal.signal(signal.SIGINT, signal.SIG_IGN)
 
 
-class Workers:
+class WorkerHooks:
     """The hooks of the process that controls the workers, which began `spent` seconds ago."""
 
     def __init__(self, spent: float) -> None:

@@ -35,8 +35,8 @@ from foundation_lab.testing.races.rounds.rounds import (
 )
 from foundation_lab.testing.races.rounds.snapshots import SnapshotError
 from foundation_lab.testing.races.rounds.stalls import BLOCKED
-from foundation_lab.testing.races.run import Conditions, Survey
-from foundation_lab.testing.races.search import LostRun, Search
+from foundation_lab.testing.races.run import Conditions, RunSurvey
+from foundation_lab.testing.races.search import LostRun, RaceSearch
 from foundation_lab.testing.trials.points import FirstUseMark, Point
 
 SHARE_OF_RUNS: Final = 0.5
@@ -98,8 +98,11 @@ class FirstUse:
         self._has_searched = False
 
     def new_search(
-        self, plain: Survey, conditions: Conditions, execute: Callable[[tuple[Point, ...]], Survey]
-    ) -> Search | None:
+        self,
+        plain: RunSurvey,
+        conditions: Conditions,
+        execute: Callable[[tuple[Point, ...]], RunSurvey],
+    ) -> RaceSearch | None:
         """Return the search, unless a first run offers no more than the repeated one, or fails.
 
         Args:
@@ -131,7 +134,7 @@ class FirstUse:
             return None
         stream = Streams(self.plan.trials[0].seed).new("search of first use")
         runs = min(ceil(SHARE_OF_RUNS * self.plan.search), RUNS_PER_SITUATION * len(new))
-        return Search(execute, cold, Guidance(stream, self.plan.without, ordinary), runs)
+        return RaceSearch(execute, cold, Guidance(stream, self.plan.without, ordinary), runs)
 
     def gap(self, repeated_lines: set[str]) -> str:
         """Return which lines of first use were not searched, and why, if there are any.
@@ -163,7 +166,7 @@ class FirstUse:
 
     # -- the same methods as `Rounds` --------------------------------------------------------------
 
-    def survey(self, points: tuple[Point, ...]) -> Survey:
+    def survey(self, points: tuple[Point, ...]) -> RunSurvey:
         """Return what a search learns from a first run.
 
         Raises:
@@ -187,7 +190,7 @@ class FirstUse:
         """Return the command that repeats a first run."""
         return command_of(self.item, self.plan.trials[0], (self._mark, *points))
 
-    def _run(self, points: tuple[Point, ...], mark: FirstUseMark) -> Survey:
+    def _run(self, points: tuple[Point, ...], mark: FirstUseMark) -> RunSurvey:
         self._count += 1
         job = partial(_survey_in_a_fork, reads_lines=self._count <= READ_RUNS)
         return self._call(job, points, mark)  # type: ignore[no-any-return]
@@ -266,7 +269,7 @@ def _survey_in_a_fork(
     points: tuple[Point, ...],
     *,
     reads_lines: bool,
-) -> Survey:
+) -> RunSurvey:
     with _first_rounds(states.enter(test), plan, mark) as rounds:
         return rounds.execute(points).survey(reads_lines=reads_lines)
 

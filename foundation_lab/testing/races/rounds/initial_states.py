@@ -19,7 +19,7 @@ import pytest
 from foundation_lab.testing.pytest_runs.internals import why_no_fixtures, why_no_forks
 from foundation_lab.testing.pytest_runs.plan import Plan
 from foundation_lab.testing.pytest_runs.repetitions import Bench, Round, run_on
-from foundation_lab.testing.races.rounds.snapshots import Snapshot, SnapshotError
+from foundation_lab.testing.races.rounds.snapshots import ProcessSnapshot, SnapshotError
 from foundation_lab.virtual_runtime.patching.patches import replaced
 
 MOST_SNAPSHOTS: Final = 16
@@ -41,7 +41,7 @@ class InitialState(NamedTuple):
         follows_tests: Whether tests have run before.
     """
 
-    snapshot: Snapshot | SnapshotError
+    snapshot: ProcessSnapshot | SnapshotError
     fixtures: dict[object, int]
     follows_tests: bool
 
@@ -70,7 +70,7 @@ class InitialStates:
         self._is_in_a_fork = False
         self._is_usable = not any(map(why_no_fixtures, session.items))
         self._never_run: list[object] = []
-        self._snapshots: WeakSet[Snapshot] = WeakSet()
+        self._snapshots: WeakSet[ProcessSnapshot] = WeakSet()
         session.config.add_cleanup(self._close)
         session.config.pluginmanager.register(self, self.NAME)  # the snapshot needs its hooks
         self._states = [self._take()]
@@ -123,7 +123,7 @@ class InitialStates:
         return {one: count for one, count in self._setups.items() if one.cached_result is not None}
 
     def _take(self) -> InitialState:
-        snapshot: Snapshot | SnapshotError
+        snapshot: ProcessSnapshot | SnapshotError
         with suppress(AttributeError, OSError):  # or each fork would create, or empty, that folder
             self._session.config._tmp_path_factory.getbasetemp()  # type: ignore[attr-defined]
         if refusal := why_no_forks(self._session, self._setups):
@@ -135,7 +135,7 @@ class InitialStates:
             )
         else:
             try:
-                self._snapshots.add(snapshot := Snapshot(self, _load_the_runtime))
+                self._snapshots.add(snapshot := ProcessSnapshot(self, _load_the_runtime))
             except SnapshotError as error:
                 snapshot = error.with_traceback(None)
         return InitialState(snapshot, self._present(), self.has_run_tests)

@@ -31,7 +31,7 @@ from foundation_lab.testing.pytest_runs.repetitions import (
 )
 from foundation_lab.testing.races.failure_trace import short_story, wait_lines
 from foundation_lab.testing.races.first_run import FirstRun
-from foundation_lab.testing.races.run import Conditions, Run, Survey
+from foundation_lab.testing.races.run import Conditions, DisturbedRun, RunSurvey
 from foundation_lab.testing.races.tracing import new_tracer
 from foundation_lab.testing.trials.points import Point
 from foundation_lab.testing.watchdog import STANDS_STILL
@@ -78,7 +78,7 @@ class Rounds:
             its first round decides that.
 
     Attributes:
-        lines: The lines that its surveyed runs have reached; see `Survey`.
+        lines: The lines that its surveyed runs have reached; see `RunSurvey`.
     """
 
     def __init__(
@@ -98,7 +98,7 @@ class Rounds:
         most_steps = MOST_STEPS if plan.search else inf
         return cls(item, plan, Conditions(first.bench.watch.has_threads, most_steps=most_steps))
 
-    def run_plainly(self) -> Run:
+    def run_plainly(self) -> DisturbedRun:
         """Run the test without disturbances, which shows what is normal for it."""
         plain = self.execute(())
         if plain.error is not None and not plain.is_endless:  # it may need real sockets
@@ -111,7 +111,7 @@ class Rounds:
         )
         return plain
 
-    def execute(self, points: tuple[Point, ...]) -> Run:
+    def execute(self, points: tuple[Point, ...]) -> DisturbedRun:
         """Run the test without formatting a failure, which would cost more than the run.
 
         Raises:
@@ -124,7 +124,7 @@ class Rounds:
             self.conditions = self.conditions._replace(takes_time=True)
         return run
 
-    def survey(self, points: tuple[Point, ...]) -> Survey:
+    def survey(self, points: tuple[Point, ...]) -> RunSurvey:
         """Return what a search learns from a run; see `execute`."""
         survey = self.execute(points).survey(reads_lines=self.count <= READ_RUNS)
         self.lines |= survey.lines
@@ -139,11 +139,11 @@ class Rounds:
         """Return the command that repeats a run."""
         return command_of(self.item, self.plan.trials[0], points)
 
-    def _round(self, points: tuple[Point, ...], *, tells: bool) -> tuple[Round, Run]:
+    def _round(self, points: tuple[Point, ...], *, tells: bool) -> tuple[Round, DisturbedRun]:
         self.count += 1
         _collect_garbage(is_full=self.count % FULL_COLLECTION == 0)
         restart_timeout(self.item)
-        run = Run(points, self.tracer, self.conditions, tells=tells)
+        run = DisturbedRun(points, self.tracer, self.conditions, tells=tells)
         bench = Bench(self.plan.trials[0], self.plan, is_a_round=True, run=run)
         with unheard():
             if self._has_own_clock is None:
@@ -210,7 +210,7 @@ def _raise(error: BaseException) -> None:
     raise error
 
 
-def _story(run: Run) -> list[str]:
+def _story(run: DisturbedRun) -> list[str]:
     lines = short_story(run.story or [])
     return [*lines, "Still waiting:", *wait_lines(run.waits)] if run.waits else lines
 
@@ -235,7 +235,7 @@ def register_hooks(config: pytest.Config) -> None:
 
 
 class RoundHooks:
-    """Connects the `Run` of a round to the phases of its test."""
+    """Connects the `DisturbedRun` of a round to the phases of its test."""
 
     NAME = "foundation_lab_search"
 

@@ -45,7 +45,7 @@ class SnapshotError(Exception):
     """No snapshot could be taken, or a call in one has not returned; the message says why."""
 
 
-class Snapshot:
+class ProcessSnapshot:
     """The present state of this process. It ends with `close`, or when it is destroyed.
 
     Args:

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
     from foundation_lab.telemetry.record import Record
     from foundation_lab.testing.expecting.expected_event import Wanted
-    from foundation_lab.testing.vacuity.subject import Subject
+    from foundation_lab.testing.vacuity.subject import CheckedRun
 
 _FILLERS: Final = frozenset(
     {"id", "name", "number", "no", "code", "key", "type", "text", "message", "is", "http"}
@@ -38,7 +38,7 @@ _SYNONYMS: Final = (
 )
 
 
-def of_absent_field(wanted: Wanted, field: str, subject: Subject) -> Iterator[Repair]:
+def of_absent_field(wanted: Wanted, field: str, subject: CheckedRun) -> Iterator[Repair]:
     """Yield the filter with other fields in the place of an absent one, and then without it."""
     value, reason = wanted.fields[field], f"these events have no field {field!r}"
     events = list(filter(wanted.matches_name, subject.event_names))

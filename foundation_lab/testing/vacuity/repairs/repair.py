@@ -40,12 +40,12 @@ class Repair(NamedTuple):
         """Return whether an event is evidence for this repair."""
         return may_match(self.wanted, record) and (not self.requires or self.requires(record))
 
-    def advice(self, call: Call) -> str:
+    def advice(self, call: FilterCall) -> str:
         """Return the reason and the corrected line."""
         return f"{self.reason}. Did you mean {call.line(self.wanted, self.written)}?"
 
 
-class Call(NamedTuple):
+class FilterCall(NamedTuple):
     """The function that was given a filter, and its other keyword arguments."""
 
     function: str

@@ -20,8 +20,8 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from foundation_lab.testing.expecting.expected_event import Wanted
-    from foundation_lab.testing.vacuity.repairs.repair import Call
-    from foundation_lab.testing.vacuity.subject import Subject
+    from foundation_lab.testing.vacuity.repairs.repair import FilterCall
+    from foundation_lab.testing.vacuity.subject import CheckedRun
 
 _MOST_REPAIRS: Final = 100
 """Each repair reads the events, and a word may be a part of thousands of distinct messages."""
@@ -34,7 +34,7 @@ class Mistake(NamedTuple):
     is_certain: bool
 
 
-def mistake_in(wanted: Wanted, subject: Subject, call: Call) -> Mistake | None:
+def mistake_in(wanted: Wanted, subject: CheckedRun, call: FilterCall) -> Mistake | None:
     """Return the slip in a filter that matched nothing, if it has one."""
     if mistake := _time_limit_as_field(wanted, subject, call):
         return mistake
@@ -42,7 +42,7 @@ def mistake_in(wanted: Wanted, subject: Subject, call: Call) -> Mistake | None:
     return None if repair is None else Mistake(repair.advice(call), repair.is_certain)
 
 
-def repair_of(wanted: Wanted, subject: Subject) -> Repair | None:
+def repair_of(wanted: Wanted, subject: CheckedRun) -> Repair | None:
     """Return the first repair with which an observed event would have matched."""
     repairs = islice(_repairs(wanted, subject), _MOST_REPAIRS if subject.keeps_events else 0)
     # The test's matchers may raise for values that they would never meet, and it has passed.
@@ -53,7 +53,7 @@ def repair_of(wanted: Wanted, subject: Subject) -> Repair | None:
     return None
 
 
-def _time_limit_as_field(wanted: Wanted, subject: Subject, call: Call) -> Mistake | None:
+def _time_limit_as_field(wanted: Wanted, subject: CheckedRun, call: FilterCall) -> Mistake | None:
     """Return a mistake if a keyword such as `timeout` was meant as the check's time limit."""
     for name in wanted.keywords:
         value = wanted.fields.get(name)
@@ -73,7 +73,7 @@ def _time_limit_as_field(wanted: Wanted, subject: Subject, call: Call) -> Mistak
     return None
 
 
-def _repairs(wanted: Wanted, subject: Subject) -> Iterator[Repair]:
+def _repairs(wanted: Wanted, subject: CheckedRun) -> Iterator[Repair]:
     yield from _of_synonyms(wanted, subject)
     for each in (wanted, *_comparisons_in(wanted)):
         yield from of_span(each, subject)
@@ -84,7 +84,7 @@ def _repairs(wanted: Wanted, subject: Subject) -> Iterator[Repair]:
                 yield from of_absent_field(each, field, subject)
 
 
-def _of_synonyms(wanted: Wanted, subject: Subject) -> Iterator[Repair]:
+def _of_synonyms(wanted: Wanted, subject: CheckedRun) -> Iterator[Repair]:
     """Yield the filter with a recorded name for the same failure: `.failed` for `.error`."""
     stem, _, word = wanted.pattern.rpartition(".")
     if means_failure(word) and not subject.knows(wanted) and stem not in subject.spans:

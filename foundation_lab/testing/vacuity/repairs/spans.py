@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 
     from foundation_lab.telemetry.record import Record
     from foundation_lab.testing.expecting.expected_event import Wanted
-    from foundation_lab.testing.vacuity.subject import Subject
+    from foundation_lab.testing.vacuity.subject import CheckedRun
 
 _ENDINGS: Final = ("exception", "stop")
 _OF_A_FAILURE: Final[tuple[str, ...]] = ("outcome", "kind", "error")
@@ -36,7 +36,7 @@ _MEANT_ENDINGS: Final = {
 _HOW_SPANS_END: Final = "a span emits '.exception' if it raises, and otherwise '.stop'"
 
 
-def of_span(wanted: Wanted, subject: Subject) -> Iterator[Repair]:
+def of_span(wanted: Wanted, subject: CheckedRun) -> Iterator[Repair]:
     """Yield the filter with a span's real ending, or its real description of a failure."""
     yield from _of_failure_fields(wanted, subject)
     stem, _, ending = wanted.pattern.rpartition(".")
@@ -48,7 +48,7 @@ def of_span(wanted: Wanted, subject: Subject) -> Iterator[Repair]:
         yield from _of_invented_ending(wanted, stem, ending)
 
 
-def why_exceptions_escape(rule: Wanted, subject: Subject) -> str | None:
+def why_exceptions_escape(rule: Wanted, subject: CheckedRun) -> str | None:
     """Return a reason if a rule requires every ``.stop`` to succeed, but a span has raised."""
     for span in subject.spans:
         raised = with_name(rule, f"{span}.exception")
@@ -60,7 +60,7 @@ def why_exceptions_escape(rule: Wanted, subject: Subject) -> str | None:
     return None
 
 
-def _of_ending(wanted: Wanted, moved: Wanted, subject: Subject) -> Iterator[Repair]:
+def _of_ending(wanted: Wanted, moved: Wanted, subject: CheckedRun) -> Iterator[Repair]:
     if wanted.pattern.endswith(".start"):
         if not wanted.fields.keys() <= subject.possible_fields(wanted):
             yield Repair("a span has these fields only when it ends", moved)
@@ -73,7 +73,7 @@ def _of_ending(wanted: Wanted, moved: Wanted, subject: Subject) -> Iterator[Repa
             yield Repair(_HOW_SPANS_END, with_fields(moved, "outcome", {"outcome": outcome}))
 
 
-def _only_picks_spans(wanted: Wanted, subject: Subject) -> bool:
+def _only_picks_spans(wanted: Wanted, subject: CheckedRun) -> bool:
     """Return whether a filter is a ``.stop`` with only fields that spans have from their start.
 
     To refute ``charge.stop`` with ``account="a"`` is to say that this charge never completes, which
@@ -96,7 +96,7 @@ def _of_invented_ending(wanted: Wanted, span: str, word: str) -> Iterator[Repair
             yield Repair(_HOW_SPANS_END, with_fields(moved, "outcome", {"outcome": outcome}))
 
 
-def _of_failure_fields(wanted: Wanted, subject: Subject) -> Iterator[Repair]:
+def _of_failure_fields(wanted: Wanted, subject: CheckedRun) -> Iterator[Repair]:
     ends = (f"{span}.{ending}" for span in subject.spans for ending in _ENDINGS)
     if not any(map(wanted.matches_name, ends)):
         return

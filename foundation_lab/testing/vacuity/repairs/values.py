@@ -16,13 +16,13 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from foundation_lab.testing.expecting.expected_event import Wanted
-    from foundation_lab.testing.vacuity.subject import Subject
+    from foundation_lab.testing.vacuity.subject import CheckedRun
 
 _MESSAGES: Final = frozenset({"error", "message", "msg", "detail"})
 """The fields with prose, of which a test may quote a part. Elsewhere a part is another value."""
 
 
-def of_value(wanted: Wanted, field: str, subject: Subject) -> Iterator[Repair]:
+def of_value(wanted: Wanted, field: str, subject: CheckedRun) -> Iterator[Repair]:
     """Yield the filter with each recorded value that is another form of the expected one."""
     value = wanted.conditions.get(field, ...)
     forms = _forms(value)
