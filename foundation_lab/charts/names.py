@@ -53,7 +53,7 @@ class NameStyles:
     def parts(self, name: str) -> tuple[str, str, str]:
         """Split a name before and after the words that tell it from similar ones.
 
-        >>> Names(labels={"db_eu_primary": "…eu…"}).parts("db_eu_primary")
+        >>> NameStyles(labels={"db_eu_primary": "…eu…"}).parts("db_eu_primary")
         ('db_', 'eu', '_primary')
         """
         label = self.labels.get(self.journeys.get(name, name), name)

@@ -44,7 +44,7 @@ def requests_of(rows: pl.DataFrame, run: Code | None) -> list[PointRequest | Non
 
     >>> rows = pl.DataFrame({"correlation_id": ["web-7", None], KIND: "messages"})
     >>> requests_of(rows, None)
-    [Request(id='web-7', code="request='web-7', journey=True", is_journey=True), None]
+    [PointRequest(id='web-7', code="request='web-7', journey=True", is_journey=True), None]
     """
     if "correlation_id" not in rows.columns or not rows["correlation_id"].count():
         return []

@@ -46,7 +46,7 @@ class WallClock:
             length of the run. Other runs keep seconds, in which their users write times.
 
     Examples:
-        >>> clock = Clock.of("2026-03-02T12:00:00+01:00", 600)
+        >>> clock = WallClock.of("2026-03-02T12:00:00+01:00", 600)
         >>> clock.seconds("12:05"), clock.text(420), clock.zone
         (300.0, '12:07:00', 'UTC+01:00')
     """

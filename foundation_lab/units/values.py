@@ -87,7 +87,7 @@ class Formatter:
         in_model_time: Whether the run is a SimPy model, whose times have no unit.
         decimals: The decimal places of times. By default, large times are rounded to seconds.
 
-    >>> write = Formatter(Clock(None, 300))
+    >>> write = Formatter(WallClock(None, 300))
     >>> write.change(0.06, 5.07, SECONDS), write.span(120, 160), write.slope(1e-4, SECONDS)
     ('60 ms → 5.07 s', '120–160 s', '+6 ms/min')
     """

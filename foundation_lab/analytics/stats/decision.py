@@ -37,7 +37,7 @@ class Conclusion(StrEnum):
     def of(cls, *, is_significant: bool, is_large: bool) -> Conclusion:
         """Return the outcome of one test.
 
-        >>> print(Outcome.of(is_significant=False, is_large=is_large_change(0.019, 3.6)))
+        >>> print(Conclusion.of(is_significant=False, is_large=is_large_change(0.019, 3.6)))
         undecided
         """
         if is_significant:

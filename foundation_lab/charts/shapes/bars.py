@@ -84,7 +84,7 @@ def bars(
 ) -> Chart:
     """Return panels above each other, each with the named rows from top to bottom.
 
-    >>> waits = Panel("mean wait", "s", [Bars("", [0.2, 0.5])])
+    >>> waits = BarPanel("mean wait", "s", [BarGroup("", [0.2, 0.5])])
     >>> bars("Waits", ["db", "cache"], [waits]).panels[0].x.title
     'mean wait (ms)'
     """

@@ -112,7 +112,7 @@ def dots(
 ) -> Chart:
     """Return a panel for each column, side by side, with the named rows from top to bottom.
 
-    >>> p99 = Column("p99", "s", [Dots("", [0, 1], [0.2, 0.5])])
+    >>> p99 = DotColumn("p99", "s", [Dots("", [0, 1], [0.2, 0.5])])
     >>> dots("Latency", ["web", "batch"], [p99]).panels[0].heading
     'p99 (ms)'
     """

@@ -35,7 +35,7 @@ _FEWEST_FOR_LOGARITHMS: Final = 3
 class DisplayUnit(NamedTuple):
     """A displayed unit, and the factor that converts values to it.
 
-    >>> scale = Scale.of(SECONDS, [0.02, None, 0.25])
+    >>> scale = DisplayUnit.of(SECONDS, [0.02, None, 0.25])
     >>> scale.title("latency"), scale.at([0.25]).tolist()
     ('latency (ms)', [250.0])
     """

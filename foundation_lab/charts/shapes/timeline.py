@@ -110,9 +110,9 @@ def timeline(
 
     >>> from foundation_lab.charts.drawing.timeline import Timeline
     >>> from foundation_lab.charts.shapes.curves import Curve
-    >>> from foundation_lab.units.clock import Clock
+    >>> from foundation_lab.units.clock import WallClock
     >>> errors = Panel("Error rate", SHARE, [Curve("web", [0, 5], [0, 0])])
-    >>> timeline("Overview", Timeline(Clock(), (0, 10)), [errors]).panels[0].remark
+    >>> timeline("Overview", Timeline(WallClock(), (0, 10)), [errors]).panels[0].remark
     '0 % throughout'
     """
     remarks = list(notes)

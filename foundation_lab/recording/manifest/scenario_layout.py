@@ -51,7 +51,7 @@ class ScenarioLayout:
     def name_of(self, emitter: str | None) -> str:
         """Return the name in the scenario of the service that emitted an event.
 
-        >>> layout = Layout(services=("api", "db-1"), replica_sets=("api",))
+        >>> layout = ScenarioLayout(services=("api", "db-1"), replica_sets=("api",))
         >>> [layout.name_of(each) for each in ("api-2", "api-2:pool", "db-1")]
         ['api', 'api:pool', 'db-1']
         """

@@ -138,7 +138,7 @@ def outdated(
 
     Source: SQLAlchemy 2, ``_ConnectionRecord.get_connection``, whose comparisons are strict.
 
-    >>> link = Link("db-1", started=0.0, born=1.0, used=1.0)
+    >>> link = PhysicalLink("db-1", started=0.0, born=1.0, used=1.0)
     >>> outdated(link, now=60.0, recycle=60.0, invalid_before=0.0)
     >>> outdated(link, now=60.5, recycle=60.0, invalid_before=0.0)
     'recycled'

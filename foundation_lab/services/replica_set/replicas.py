@@ -151,12 +151,13 @@ def next_step(
     step scales the new ones to `desired`.
 
     Examples:
-        >>> next_step(3, Counts(ready=3), Counts(), max_surge=1, max_unavailable=0)
-        Step(start=1, stop_old=0, stop_new=0)
-        >>> next_step(3, Counts(ready=3), Counts(ready=1), max_surge=1, max_unavailable=0)
-        Step(start=0, stop_old=1, stop_new=0)
-        >>> next_step(3, Counts(ready=3), Counts(), max_surge=0, max_unavailable=2)
-        Step(start=0, stop_old=2, stop_new=0)
+        >>> next_step(3, ReplicaCounts(ready=3), ReplicaCounts(), max_surge=1, max_unavailable=0)
+        ScalingStep(start=1, stop_old=0, stop_new=0)
+        >>> one, three = ReplicaCounts(ready=1), ReplicaCounts(ready=3)
+        >>> next_step(3, three, one, max_surge=1, max_unavailable=0)
+        ScalingStep(start=0, stop_old=1, stop_new=0)
+        >>> next_step(3, ReplicaCounts(ready=3), ReplicaCounts(), max_surge=0, max_unavailable=2)
+        ScalingStep(start=0, stop_old=2, stop_new=0)
     """
     most = desired + (max_surge if old.all else 0)
     room = most - old.all - new.all

@@ -47,8 +47,8 @@ def _offers(run: RunSurvey) -> Counter[tuple[str, tuple[object, ...]]]:
 class FirstRun(HangWatch):
     """Notes the lines at which the first run of a test could have been disturbed.
 
-    pytest reports this run, so unlike a `Run` it keeps no object of the test alive, and leaves the
-    trace function of coverage or a debugger in place.
+    pytest reports this run, so unlike a `DisturbedRun` it keeps no object of the test alive, and
+    leaves the trace function of coverage or a debugger in place.
 
     Args:
         most_lines: The number of lines of threads after which it stops tracing them.

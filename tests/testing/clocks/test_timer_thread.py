@@ -11,14 +11,14 @@ counts = []
 os.register_at_fork(before=lambda: counts.append(len(os.listdir("/proc/self/task"))))
 
 from foundation_lab.testing.clocks.timer_thread import TimerThread
-from foundation_lab.testing.clocks.wall_clock import Watch
+from foundation_lab.testing.clocks.wall_clock import RealTimeWatch
 from foundation_lab.testing.watchdog import Watchdog
 
 ticked = threading.Event()
 timer, watchdog = TimerThread(lambda: ticked.set() or 0.001), Watchdog(60, AssertionError)
 timer.start(0)
 watchdog.start()
-with Watch(60):
+with RealTimeWatch(60):
     child = os.fork()
 watchdog.stop()  # the child has no thread to wait for
 if child:

@@ -266,9 +266,9 @@ def test_the_real_time_limit_works_in_virtual_time(sim: Simulation) -> None:
 def test_sigint_keeps_its_default_action_during_a_watch() -> None:
     program = """
 import signal
-from foundation_lab.testing.clocks.wall_clock import Watch
+from foundation_lab.testing.clocks.wall_clock import RealTimeWatch
 signal.signal(signal.SIGINT, signal.SIG_DFL)
-with Watch(60.0):
+with RealTimeWatch(60.0):
     signal.raise_signal(signal.SIGINT)
     print("still here")
 """

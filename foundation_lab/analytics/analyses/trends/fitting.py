@@ -3,7 +3,7 @@
 Here, latency is 100 ± 5 ms for 20 windows, and 150 ± 5 ms for another 20:
 
 >>> values = np.array([[95.0, 105.0] * 10 + [145.0, 155.0] * 10])
->>> fit = fit_shape(Signal(values, halves=values, counts=np.full((1, 40), 50)))
+>>> fit = fit_shape(WindowedMetric(values, halves=values, counts=np.full((1, 40), 50)))
 >>> fit.shape.value, fit.levels[[0, -1]].round().tolist(), round(fit.score)
 ('step', [100.0, 150.0], 52)
 
