@@ -1,8 +1,10 @@
+import ast
 import os
 import re
 import subprocess
 import sys
 import tomllib
+from collections import defaultdict
 from importlib import import_module
 from pathlib import Path
 
@@ -57,6 +59,12 @@ lab.run(model, until=5).report("run.html")
 sys.settrace(None)
 print(*files, sep="\\n")
 """
+
+EXAMPLE = re.compile(r"^```python$.*?^```$", re.MULTILINE | re.DOTALL)
+CLASS = re.compile(r"^class ([A-Z]\w*)", re.MULTILINE)
+LISTED_NAMES = re.compile(
+    r"(?:^- |^\d+\. |Start\s+with\s+)((?:`[^`]+`(?:,\s+|\s+and\s+)?)+)", re.MULTILINE
+)
 
 Arrow = tuple[str, str]
 
@@ -231,6 +239,43 @@ def test_module_names_are_specific() -> None:
     assert [str(path) for path in modules if path.stem in NAMES_WITHOUT_A_NOUN] == []
 
 
+def test_class_name_has_one_meaning_within_a_package() -> None:
+    families = ROOT / PACKAGE / "telemetry/events"  # each has its own `Started`, `Failed` and so on
+    homes = defaultdict(list)
+    for module in (ROOT / PACKAGE).rglob("*.py"):
+        if module.parent != families:
+            path = module.relative_to(ROOT / PACKAGE)
+            for name in CLASS.findall(EXAMPLE.sub("", module.read_text(encoding="utf-8"))):
+                homes[path.parts[0], name].append(path.as_posix())
+
+    assert homes["simulation", "Simulation"] == ["simulation/engine.py"]
+    assert {name: paths for (_, name), paths in homes.items() if len(paths) > 1} == {}
+
+
+def test_map_of_a_folder_lists_only_its_own_modules() -> None:
+    listed = [
+        ROOT / PACKAGE / folder / name.replace(".", "/")
+        for folder, docstring in folder_docstrings().items()
+        for names in LISTED_NAMES.findall(docstring)
+        for name in re.findall(r"`(.+?)`", names)
+    ]
+
+    assert ROOT / PACKAGE / "recording/recorder" in listed
+    modules = [path for path in listed if not (path / "__init__.py").exists()]
+    assert [path for path in modules if not path.with_suffix(".py").exists()] == []
+
+
+def test_add_ons_and_private_packages_say_so_first() -> None:
+    docstrings = folder_docstrings()
+
+    def starting_with(label: str) -> set[str]:
+        return {folder for folder, text in docstrings.items() if text.startswith(label)}
+
+    add_ons = {f"{PACKAGE}.{folder}".replace("/", ".") for folder in starting_with("Add-on: ")}
+    assert add_ons == set(contract("addons")["protected_modules"])
+    assert starting_with("Private: ") == {each for each in docstrings if each.startswith("_")}
+
+
 def test_diagram_with_grouped_nodes_is_parsed_into_single_arrows() -> None:
     text = """
     Words before.
@@ -260,6 +305,15 @@ def contract(name: str) -> dict:
     return next(
         each for each in settings["tool"]["importlinter"]["contracts"] if each["id"] == name
     )
+
+
+def folder_docstrings() -> dict[str, str]:
+    """Return the docstring of each folder by its path in the package, such as "services/retry"."""
+    docstrings = {}
+    for module in (ROOT / PACKAGE).rglob("__init__.py"):
+        folder = module.parent.relative_to(ROOT / PACKAGE).as_posix()
+        docstrings[folder] = ast.get_docstring(ast.parse(module.read_bytes())) or ""
+    return docstrings
 
 
 def paths_in(text: str) -> list[Path]:

@@ -1,4 +1,4 @@
-"""The optional compiled core: C versions of the hottest functions of kernel and recorder.
+"""Private: the optional compiled core, with the kernel's and recorder's hottest functions in C.
 
 A function decorated with `accelerated` has a counterpart of the same name in one of the C files
 here. The Python function is the reference implementation: it runs when the core is not compiled,

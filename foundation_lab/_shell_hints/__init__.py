@@ -1,4 +1,4 @@
-"""Shell commands for error messages.
+"""Private: shell commands for error messages.
 
 `shell` quotes them, `installation` builds pip commands, and `model_files` names a file's model.
 """

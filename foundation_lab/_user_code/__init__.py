@@ -1,4 +1,4 @@
-"""Helpers for inspecting the user's code.
+"""Private: inspects the user's code.
 
 - `own_code`: distinguishes the user's code from installed packages.
 - `bytecode`: inspects functions whose source may be unavailable.

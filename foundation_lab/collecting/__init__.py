@@ -1,4 +1,4 @@
-"""Records a running application, written in any language, over the OpenTelemetry protocol (OTLP).
+"""Add-on: records a running application, in any language, over OpenTelemetry's protocol (OTLP).
 
 Start with `collection`.
 

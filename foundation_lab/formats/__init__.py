@@ -1,4 +1,4 @@
-"""Imports telemetry from the files and servers of other tools as recordings.
+"""Add-on: imports telemetry from the files and servers of other tools as recordings.
 
 Start with `reading`.
 

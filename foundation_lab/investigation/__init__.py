@@ -1,4 +1,4 @@
-"""Root cause analysis: what changed in a recording, which service explains it, and what coincided.
+"""Add-on: root cause analysis of what changed, which service explains it, and what coincided.
 
 This add-on is supported, not extended. Start with `investigation`.
 

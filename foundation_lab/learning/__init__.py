@@ -1,4 +1,4 @@
-"""Learns a scenario from traces; `foundation_lab.lab.learn` returns it as a `Model`.
+"""Add-on: learns a scenario from traces; `foundation_lab.lab.learn` returns it as a `Model`.
 
 Start with `model`, then read `system`. The pipeline has six steps:
 

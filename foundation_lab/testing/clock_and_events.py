@@ -186,5 +186,5 @@ class Events:
                 warn_of_vacuous_check(f"events.frame({name!r}) could only be empty: {reason}")
 
     def _only_recording(self) -> Recording:
-        """Return the recording that these events stand for; see `recording.inputs`."""
+        """Return the recording that these events stand for; see `inputs.opening`."""
         return self._sim.recording

@@ -1,4 +1,4 @@
-"""A scripted language model, served on the in-memory network.
+"""Add-on: a scripted language model, served on the in-memory network.
 
 Start with `server`.
 

@@ -1,4 +1,4 @@
-"""Backtests against a running Prometheus or a server with a compatible API.
+"""Add-on: backtests against a running Prometheus or a server with a compatible API.
 
 Start with `backtest`. The server evaluates as much of each rule as it can, while `for` clauses,
 series recorded by the rules themselves, and routes are left to the `alerting.on_series` evaluator.

@@ -57,7 +57,7 @@ class Sweep(Protocol):
         """Return the clients that are no publishers in some run; see `streams.end_to_end`."""
 
     def _survey(self, query: Any, examine: Callable[..., object]) -> Any:
-        """Return the summary of each run; see `explore.dispatch.survey_of`."""
+        """Return the summary of each run; see `toolkit.dispatch.survey_of`."""
 
     def _chart(self, *metrics: str, **options: Any) -> Any:
         """Return the chart that `lab.plot` draws, given the arguments of the method `plot`."""

@@ -1,4 +1,4 @@
-"""Whether a run meets each of its objectives. `judging` decides whether it passes.
+"""Whether a run meets each of its objectives. `analytics.verdicts` decides whether it passes.
 
 Start with `verdicts`, which gives each objective of a run its verdict.
 

@@ -164,7 +164,7 @@ def shown_stream(whose: str) -> str:
     'web (end to end){tenant=gold}'
     """
     whole, where = split_selection(whose)
-    for prefix in (OF_JOURNEYS, f"work.{OF_JOURNEYS}"):  # see `run_figures.journeys`
+    for prefix in (OF_JOURNEYS, f"work.{OF_JOURNEYS}"):  # see `run_metrics.journeys`
         if whole.startswith(prefix):
             whole = end_to_end_name(whole.removeprefix(prefix))
     return selected_name(whole, where)

@@ -113,7 +113,7 @@ class Scale(NamedTuple):
         least_rise: A smaller rise above the usual level does not matter.
         huge_rise: A queue does not rise this far by chance.
         least_noise: The standard deviation that is assumed even if the values vary less.
-        is_large: Whether the step from one mean to a higher one is large; see `outcomes`.
+        is_large: Whether the step from one mean to a higher one is large; see `decision`.
     """
 
     least_rise: float

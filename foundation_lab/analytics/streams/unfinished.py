@@ -8,7 +8,7 @@ is not, which is harmless as long as it is ordinary. It is not ordinary if:
 - It is already older than the p99 latency, so it certainly belongs to the tail.
 
 The rule sees only a whole stream and an interval, so no analysis, grouping or choice of quantiles
-can change its answer. `explore.wording.unfinished` turns that answer into caveats.
+can change its answer. `toolkit.wording.unfinished` turns that answer into caveats.
 """
 
 from __future__ import annotations

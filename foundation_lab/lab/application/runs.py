@@ -120,7 +120,7 @@ class Runs(Recordings):
             return getattr(self[0], name)
 
     def _only_recording(self) -> Any:
-        """Return the recording that the block stands for; see `recording.inputs`."""
+        """Return the recording that the block stands for; see `inputs.opening`."""
         if ambiguity := self._ambiguity():
             raise TypeError(ambiguity)
         return self[0]

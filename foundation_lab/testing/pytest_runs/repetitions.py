@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 
 
 SESSION = "foundation_lab_everything"
-"""The name of the plugin that runs unchanged tests; see `virtual_session`."""
+"""The name of the plugin that runs unchanged tests; see `plugin.virtual_session`."""
 
 _BEGAN = pytest.StashKey[int]()
 """The time of day at virtual time 0, which is the same in all rounds of a test."""

@@ -995,7 +995,7 @@ class VirtualLoop(_Loop):
     # -- private: tasks ------------------------------------------------------------------------
 
     def _task_of_a_finalizer(self, coro: Any) -> Any:
-        """Return a task that takes no number and fails no run; see `finalizers`."""
+        """Return a task that takes no number and fails no run; see `kernel.finalizers`."""
         if hasattr(self.sim, "schedule_digest"):  # any step would change the choices of a schedule
             coro.close()
             cancelled = self.create_future()

@@ -159,7 +159,7 @@ class VirtualClock(Lateness):
 
     def functions(self) -> dict[str, Callable[..., Any]]:
         """Return the replacements of the functions that read the time."""
-        if not self._functions:  # made once: as garbage, they would make `cycles` miss this clock
+        if not self._functions:  # made once, or `cyclic_garbage` would miss this clock
             self._functions = clock_and_date_functions(self.read, self.wall, self.uptime)
             if not self._is_of_a_suite:
                 kept_times.follow(self._functions, dates=self._start is None)

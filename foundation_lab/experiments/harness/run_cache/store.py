@@ -2,7 +2,7 @@
 
 ``runs.jsonl`` has a header, then one line for each run, which is appended and flushed to the disk
 when the run ends. Lines are never removed; of several valid lines for one run, the last one counts.
-``results.parquet`` and ``last_results.json`` (see `saved`) describe the last experiment.
+``results.parquet`` and ``last_results.json`` (see `sweep.saved`) describe the last experiment.
 
 Each line has a format of its own, so that a folder stays usable for every version:
 

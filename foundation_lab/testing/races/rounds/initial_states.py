@@ -88,7 +88,7 @@ class InitialStates:
 
     def enter(self, test: int) -> pytest.Item:
         """Prepare a fork for the test with an `id`, and return that test."""
-        from _pytest import runner  # noqa: PLC0415  (private; see `internals`)
+        from _pytest import runner  # noqa: PLC0415  (private; see `pytest_runs.internals`)
 
         self._is_in_a_fork = True
         for definition in self._setups:
