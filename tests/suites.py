@@ -52,8 +52,8 @@ SUITES = {
     "runtime": (
         "tests/core",
         "tests/races",
+        "tests/simulation/parallel_runs",
         "tests/testing",
-        "tests/threads",
         "tests/virtual_runtime",
     ),
     # Do imports, root cause analysis and forecasts work?

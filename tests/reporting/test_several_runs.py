@@ -7,8 +7,8 @@ from bs4 import BeautifulSoup
 from foundation_lab import lab
 from foundation_lab.prose import plain
 from tests.lab.inputs import application, car_wash, request_log
+from tests.reporting.kiosk import records, run
 from tests.reporting.pages import ATTACK, rendered, table_rows
-from tests.reporting.report.kiosk import records, run
 
 
 def page_of(runs, folder):

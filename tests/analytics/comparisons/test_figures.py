@@ -9,8 +9,8 @@ from foundation_lab.analytics.comparisons import figures, wording
 from foundation_lab.analytics.comparisons.changed_metrics import ChangeRow, ChangeTable, Move
 from foundation_lab.analytics.comparisons.charts import charted
 from foundation_lab.units.values import Formatter, OpenFigure
+from tests.reporting.kiosk import run
 from tests.reporting.pages import render
-from tests.reporting.report.kiosk import run
 
 WEB = ChangeRow(
     "web", "request", {"error_rate": (0, 0.2), "p50": (4, 1), "mean": (4, 2), "p99": (9, 3)}

@@ -15,7 +15,7 @@ from foundation_lab.recording.traces.call_table import add_callees, placed_calls
 from foundation_lab.recording.traces.requests import table_of
 from foundation_lab.recording.traces.skew import remove_skew
 from foundation_lab.reporting import charts
-from tests.scenario.what_if_shop import shop
+from tests.scenario.sections.what_if.shop import shop
 
 INTERNAL, SERVER, CLIENT = 1, 2, 3
 

@@ -5,7 +5,7 @@ import pytest
 from foundation_lab.errors import InvalidFile
 from foundation_lab.scenario.recorded import Action, RecordedRequest
 from foundation_lab.scenario.sections.what_if.recorded_calls import with_hit_ratio, with_max_calls
-from tests.scenario.what_if_shop import shop
+from tests.scenario.sections.what_if.shop import shop
 
 
 def test_load_below_one_is_a_step_of_each_workload_from_the_start():

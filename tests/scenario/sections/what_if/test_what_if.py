@@ -9,7 +9,7 @@ from foundation_lab.errors import InvalidFile
 from foundation_lab.scenario.build import build
 from foundation_lab.scenario.load import scenario_of
 from foundation_lab.scenario.yaml.document import read_yaml
-from tests.scenario.what_if_shop import SHOP, shop
+from tests.scenario.sections.what_if.shop import SHOP, shop
 
 
 def finished(scenario, client):

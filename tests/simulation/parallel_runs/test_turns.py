@@ -18,7 +18,7 @@ from foundation_lab.errors import RunInterrupted, SimulationFailed, ignoring_war
 from foundation_lab.experiments.harness.run_cache.inputs import InputWatch
 from foundation_lab.simulation.parallel_runs import pausing, turns
 from tests.platforms import needs
-from tests.threads.programs import (
+from tests.simulation.parallel_runs.programs import (
     PATIENCE,
     coroutine,
     crossed,

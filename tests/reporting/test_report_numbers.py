@@ -10,8 +10,8 @@ from bs4 import BeautifulSoup
 
 from foundation_lab import lab
 from tests.lab.inputs import car_wash, depot_run, depot_sweep
+from tests.reporting.kiosk import KINDS, SHORT, kiosk, records, result, run
 from tests.reporting.pages import sheets, table_rows
-from tests.reporting.report.kiosk import KINDS, SHORT, kiosk, records, result, run
 from tests.verdicts.case import command
 
 DELAY = pytest.approx(0.1)

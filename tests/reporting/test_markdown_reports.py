@@ -12,8 +12,8 @@ from foundation_lab import lab
 from foundation_lab.documents.view import View
 from foundation_lab.errors import MissingExtra
 from foundation_lab.prose import plain
+from tests.reporting.kiosk import KINDS, result, run
 from tests.reporting.pages import rendered, table_rows
-from tests.reporting.report.kiosk import KINDS, result, run
 
 FIGURE = View("Figure", "<p>figure</p>", 10)
 

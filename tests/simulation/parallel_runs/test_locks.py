@@ -10,7 +10,14 @@ from foundation_lab import lab, telemetry
 from foundation_lab.simulation.parallel_runs import turns
 from foundation_lab.simulation.simpy_recording import block
 from foundation_lab.telemetry.application import EMITTING, listeners, ownership, real_time_bus
-from tests.threads.programs import PATIENCE, coroutine, crossed, function, plain_simpy, started
+from tests.simulation.parallel_runs.programs import (
+    PATIENCE,
+    coroutine,
+    crossed,
+    function,
+    plain_simpy,
+    started,
+)
 
 
 @pytest.mark.parametrize("is_wrapped", [False, True])

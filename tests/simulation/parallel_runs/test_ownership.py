@@ -13,7 +13,13 @@ import simpy
 
 from foundation_lab import Simulation, Workload, lab, poisson, telemetry
 from foundation_lab.telemetry.application import listeners, ownership, receiving
-from tests.threads.programs import PATIENCE, crossed, function, plain_simpy, started
+from tests.simulation.parallel_runs.programs import (
+    PATIENCE,
+    crossed,
+    function,
+    plain_simpy,
+    started,
+)
 
 job = partial(telemetry.emit, "job.done")
 
