@@ -107,3 +107,28 @@ def test_headings_of_metrics_lose_their_secrets_and_stay_distinct():
 def test_query_string_may_be_percent_encoded():
     assert without_secrets("GET /go/pay%3Fkey%3D4711%26a%3D1 x") == "GET /go/pay x"
     assert without_secrets("GET /wiki/Why%3F") == "GET /wiki/Why%3F"
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "cannot reach postgres://shop:{}@db/shop",
+        "login with password={} failed",
+        "login with password: {} failed",
+        "ALTER USER ann PASSWORD '{}'",
+        "Authorization: Bearer {}",
+        "the key ghp_{} was refused",
+    ],
+)
+def test_messages_and_attributes_lose_their_secrets(tmp_path, text):
+    secret = "a1B" * 9
+    quoting = text.format(secret)
+    lines = {
+        "app.log": f"2026-03-02 12:00:00,000 ERROR shop: {quoting}",
+        "calls.json": json.dumps({"time": 1_772_452_800, "duration_ms": 5, "detail": quoting}),
+    }
+    for name, line in lines.items():
+        (tmp_path / name).write_text(line + "\n", encoding="utf-8")
+    run = formats.read(tmp_path)
+    kept = [run.frame("log.record")["message"].item(), run.with_attributes()["detail"].item()]
+    assert all(text.split()[0] in each and secret not in each for each in kept)

@@ -6,7 +6,7 @@ from contextlib import suppress
 
 import pytest
 
-from foundation_lab import Simulation, telemetry
+from foundation_lab import Simulation, lab, telemetry
 from foundation_lab.telemetry.masking import shown_text
 
 
@@ -107,3 +107,19 @@ def test_attribute_of_an_opentelemetry_span_loses_its_password():
 )
 def test_secret_is_masked_in_any_case_and_without_a_name(text):
     assert "4711" not in shown_text(text)
+
+
+def test_exception_of_a_span_loses_the_secret_arguments_of_its_model():
+    def shop(seed=1, password="s3cret"):
+        sim = Simulation(seed)
+        with suppress(OSError), sim.telemetry.span("query"):
+            raise OSError(f"{password} was refused")
+        return sim
+
+    assert lab.run(shop, until=1).frame("query.exception")["error"].item() == "*** was refused"
+    assert recorded("s3cret was refused") == "s3cret was refused"  # only while that model runs
+
+
+def test_shown_text_loses_keys_of_a_known_format():
+    assert shown_text(f"sk-proj-{'a1B' * 9} was refused") == "*** was refused"
+    assert shown_text("xai-recommendations-service") == "xai-recommendations-service"

@@ -33,6 +33,7 @@ from foundation_lab.simulation.resources.disciplines import Discipline
 from foundation_lab.telemetry.masking import (
     MASK,
     SHORTEST_DISTINCTIVE,
+    START_OF_KEY,
     without_known,
     without_passwords,
 )
@@ -88,7 +89,7 @@ _LEAST_SECRET_NUMBER: Final = 100
 """The shortest secret numbers, the security codes of cards, have three digits."""
 
 _KNOWN_KEY: Final = re.compile(
-    r"\b(?:sk-|[sr]k_(?:live|test)_|whsec_|gh[pousr]_|github_pat_|glpat-|xox[a-z]-|hf_|gsk_|xai-)"
+    rf"\b{START_OF_KEY}"
     r"(?=[\w-]*[A-Za-z0-9]{12})[\w-]{16,}"
     r"|\b(?:AKIA|ASIA)[A-Z0-9]{16}\b|\bAIza[\w-]{30,}|-----BEGIN [A-Z ]*PRIVATE KEY(?s:.*)"
 )
@@ -188,18 +189,20 @@ def secrets_in(name: object, value: Any) -> dict[str, str]:
     return found
 
 
+def replacements_for(arguments: Mapping[str, Any]) -> dict[str, str]:
+    """Return what a text may quote of the secret arguments, each with its replacement."""
+    secrets = secrets_in(None, arguments)
+    return {part: MASK for text in secrets for part in _secret_parts(text, secrets[text])} | secrets
+
+
 def redacted(value: _T, arguments: Mapping[str, Any]) -> _T:
     """Return a text, or the facts or the outcome of a run, without the secret arguments it quotes.
 
     >>> redacted("the provider refused s3cret", {"password": "s3cret"})
     'the provider refused ***'
     """
-
-    @cache  # most runs have no free text, and then their arguments need not be searched
-    def replacements() -> dict[str, str]:
-        secrets = secrets_in(None, arguments)
-        parts = {part: MASK for text in secrets for part in _secret_parts(text, secrets[text])}
-        return parts | secrets
+    # Most runs have no free text, and then their arguments need not be searched.
+    replacements = cache(partial(replacements_for, arguments))
 
     def cleaned(text: str) -> str:
         shown = without_passwords(without_known(text, replacements()))

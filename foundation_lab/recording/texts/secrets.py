@@ -13,7 +13,7 @@ from functools import cache
 from importlib import import_module
 from typing import TYPE_CHECKING, Final
 
-from foundation_lab.telemetry.masking import PASSWORD_OF_URL, PRIVATE_NAME, USER_OF_URL
+from foundation_lab.telemetry.masking import KNOWN_KEY, PASSWORD_OF_URL, PRIVATE_NAME, USER_OF_URL
 
 if TYPE_CHECKING:
     import polars as pl
@@ -48,7 +48,10 @@ _RARER: Final = {
     rf"""({_PRIVATE}(?:=|' ?: ?)')[^']+""": _HIDDEN,
     rf"""({_PRIVATE}=)(?:[^\s"'\\?$]|\$[^0-9]){_REST}""": _HIDDEN,
     r"((?i-u:authorization: ?[a-z]+|bearer) )[[:word:].~+/=-]{12,}": _HIDDEN,
-    # Tokens with a known form: JSON Web Tokens, and the paths of Telegram, Slack and Discord.
+    r"""((?i-u:password): )[^\s"']+""": _HIDDEN,
+    r"((?i-u:password|identified by) ')[^']+": _HIDDEN,  # in SQL
+    # Tokens with a known form: keys, JSON Web Tokens, and the paths of Telegram, Slack and Discord.
+    rf"(^|[^[:word:]])(?:{KNOWN_KEY})": _HIDDEN,
     r"eyJ[[:word:]-]{8,}\.[[:word:].-]*": "***",
     r"(/bot)[0-9]+:[[:word:]-]+": _HIDDEN,
     r"(/services/T[A-Z0-9]+/B[A-Z0-9]+/|/api/webhooks/[0-9]{17,}/)[[:word:]-]+": _HIDDEN,

@@ -12,13 +12,19 @@ from contextlib import contextmanager, nullcontext
 from contextvars import copy_context
 from copy import copy
 from dataclasses import dataclass, field, replace
-from functools import cached_property, partial
+from functools import cache, cached_property, partial
 from typing import TYPE_CHECKING, Any, NoReturn, TypeVar, cast
 
 import msgspec
 
 from foundation_lab.errors import EventsNotKept, SimulationFailed, warn_without_failing
-from foundation_lab.experiments.harness.arguments import literal, noted, redacted, scalar
+from foundation_lab.experiments.harness.arguments import (
+    literal,
+    noted,
+    redacted,
+    replacements_for,
+    scalar,
+)
 from foundation_lab.experiments.harness.chance import continuing, sources_of_chance
 from foundation_lab.experiments.harness.containment.permission import (
     ModelInputs,
@@ -58,9 +64,10 @@ from foundation_lab.simulation.creation import limiting_rows
 from foundation_lab.simulation.drain.conclusion import Permit, drained
 from foundation_lab.simulation.drain.engines import PlainEngine
 from foundation_lab.simulation.engine import Simulation
-from foundation_lab.simulation.parallel_runs.turns import turn, turn_of_a_model
+from foundation_lab.simulation.parallel_runs.turns import replaced, turn, turn_of_a_model
 from foundation_lab.simulation.run_to_end import complete
 from foundation_lab.simulation.simpy_recording.block import Recordings, recorded
+from foundation_lab.telemetry import masking
 from foundation_lab.telemetry.events.simpy import has_simpy_events
 from foundation_lab.telemetry.muting import notifying
 from foundation_lab.units.instants import after, passed, reached
@@ -564,9 +571,14 @@ class FunctionSource:
 
     @contextmanager
     def _surroundings(self) -> Iterator[None]:
-        """Fix the date and the global random generators, which the function's code may read."""
+        """Fix the date and the global random generators, which the function's code may read.
+
+        Its secret arguments are also kept out of the exceptions and log messages that are recorded.
+        """
+        arguments = {**parameters.defaults_of(self.function), **self.arguments}
         with (
             turn_of_a_model(),
+            replaced(masking, "secret_arguments", cache(partial(replacements_for, arguments))),
             dates.at_a_fixed_time_of_day(self.function, *self.arguments.values()),
             seeded(self.effective_seed, self.function),
             continuing([] if (call := current_call()) is None else call.random_states),
