@@ -20,9 +20,11 @@ from foundation_lab import (
     Simulation,
     Slots,
     Ticket,
+    Timeout,
     TraceReplay,
     Workload,
     constant_rate,
+    lab,
     request,
 )
 from foundation_lab.agents import Agent, AgentRegistry, Coordinator, MajorityVote, Network
@@ -194,3 +196,48 @@ def test_discipline_and_handler_of_the_user_read_the_attributes() -> None:
     assert seen == [{"tenant": "a"}] * 3
     with pytest.raises(TypeError):
         jobs.offer(None).attributes["tenant"] = "b"  # type: ignore[index]
+
+
+def renamed(sim: Simulation, name: Callable[[], str]) -> Generator[Any, Any, None]:
+    with sim.telemetry.span("order", correlation_id=name()):
+        probe(sim)
+        yield 1.5
+
+
+@pytest.mark.parametrize("way", ["directly", "timed out", "consumer", "publisher"])
+def test_attributes_outlast_a_new_correlation_id(way: str) -> None:
+    sim = Simulation(seed=1)
+    jobs, timeout = Queue(sim, "jobs"), Timeout(sim, "timeout", 1)
+
+    def work(_: object = None) -> Generator[Any, Any, None]:
+        return renamed(sim, sim.telemetry.new_id)
+
+    def publish() -> Generator[Any, Any, None]:
+        with sim.telemetry.context(correlation_id=sim.telemetry.new_id()):
+            yield from jobs.publish(None)
+
+    calls = {"directly": work, "timed out": lambda: timeout.call(work), "publisher": publish}
+    handler = work if way == "consumer" else lambda _: probe(sim)
+    Consumer(sim, "worker", jobs, handler, concurrency=9)
+    call = calls.get(way, lambda: jobs.publish(None))
+    Workload(sim, "web", constant_rate(0.3), call, attributes=TENANTS)
+    assert_agreement(sim)
+    if way == "publisher":
+        messages = lab.percentiles(sim.recording, stream="jobs", by="tenant").frame
+        assert set(messages["tenant"]) == {"a", "b"}
+
+
+@pytest.mark.parametrize("way", ["shared id", "background"])
+def test_work_for_no_single_request_has_no_attributes(way: str) -> None:
+    sim = Simulation(seed=1)
+
+    def call() -> Generator[Any, Any, None]:
+        if way == "shared id":
+            yield from renamed(sim, lambda: "shared")
+        else:
+            sim.process(renamed(sim, sim.telemetry.new_id))
+
+    Workload(sim, "web", constant_rate(0.3), call, attributes=TENANTS)
+    sim.run(until=20)
+    probes = sim.recording.frame("tenant.seen")
+    assert set(attributes_of(sim.recording, probes, ["tenant"])["tenant"]) == {None}

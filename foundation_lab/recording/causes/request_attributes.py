@@ -3,20 +3,25 @@
 Most rows have the correlation id of their request. Two kinds do not, and are matched through the
 origin of their journey: a session has an id of its own, and a message ends with the id of its
 consumer, which may be handling a whole batch. Work that no request caused has no attributes.
+A request may also give a part of its work another id; see `_renamed`.
 """
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+import numpy as np
 import polars as pl
 
 from foundation_lab.recording.cache.remembered import once_per_recording
-from foundation_lab.recording.causes.origins import ANSWERS, origins_of
+from foundation_lab.recording.causes.origins import ANSWERS, NO_EVENT, origins_of, sequences
 from foundation_lab.recording.excerpt import whole_run
+from foundation_lab.recording.storage.row_numbers import ends_of_chains
 from foundation_lab.telemetry.events import coordination, queue, request
 
 if TYPE_CHECKING:
+    from collections.abc import Iterator
+
     from foundation_lab.recording.events import Events
     from foundation_lab.telemetry.event import Event
 
@@ -78,8 +83,40 @@ def _by_origin(run: Events, event: type[Event], key: str) -> pl.DataFrame:
     return found.select(key=pl.col(key).cast(pl.String), attributes="attributes")
 
 
+@once_per_recording
 def _described(run: Events) -> pl.DataFrame:
-    """Return the last description of each request."""
+    """Return the last description of each request, also for the ids that it gave to its work."""
     rows = run.frame(request.Described, ["sequence", _ID, "attributes"]).drop_nulls(_ID)
     latest = rows.unique(_ID, keep="last", maintain_order=True)
-    return latest.with_columns(pl.col("attributes").cast(pl.String))
+    requests = latest.with_columns(pl.col(_ID, "attributes").cast(pl.String))
+    return pl.concat([requests, *_renamed(run, requests)])
+
+
+def _renamed(run: Events, requests: pl.DataFrame) -> Iterator[pl.DataFrame]:
+    """Yield rows like those of `requests` for the ids that took the place of theirs.
+
+    In ``with span("order", correlation_id=order)``, the chain of causes leaves the request's id and
+    returns to it. One that never returns is background work, such as a poller that serves everyone,
+    unless the request failed or is still in flight. An id with several descriptions gets none.
+    """
+    origins = origins_of(run)
+    own = origins.of_events
+    described = requests.select("attributes", request=own[requests["sequence"].to_numpy()])
+    is_of_request = np.isin(own, described["request"].to_numpy())
+    is_other = ~is_of_request & (own != NO_EVENT)
+    if not is_other.any():
+        return
+    # For each event under another id, this is the event at which its chain left a request.
+    left = ends_of_chains(np.where(is_other, origins.causes, np.arange(len(own))))
+    before = origins.causes[is_of_request]
+    returned = left[before][is_other[before] & (own[left[before]] == own[is_of_request])]
+    ends = run.frame(request.Finished, ["sequence", "outcome"])
+    succeeded = own[ends.filter(outcome="ok")["sequence"].to_numpy()]
+    is_awaited = is_other & (np.isin(left, returned) | ~np.isin(own[left], succeeded))
+    is_awaited &= ~np.isin(own, own[sequences(run, request.Started)])  # other requests have none
+    pairs = pl.DataFrame({"sequence": own[is_awaited], "request": own[left[is_awaited]]}).unique()
+    found = pairs.join(described, "request").unique(["sequence", "attributes"])
+    ids = run.lazy().select(pl.col("sequence").cast(pl.Int64), pl.col(_ID).cast(pl.String))
+    unanimous = found.filter(pl.col("sequence").is_unique()).cast({"sequence": pl.Int64})
+    rows = ids.join(unanimous.lazy(), "sequence").drop_nulls(_ID).sort("sequence").collect()
+    yield rows.select(requests.columns).cast(requests.schema)
