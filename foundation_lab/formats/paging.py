@@ -2,8 +2,9 @@
 
 A response has either a cursor for the next page, or the number of items in all pages. Responses
 with the same keys are taken for pages of one answer, whichever files they are in. With cursors, the
-answer is whole if one of its pages is a last one; a gap between two pages cannot be seen. With a
-total, it is whole if its pages have that many items.
+answer is whole if it has a first and a last page. A gap between two pages cannot be seen, and only
+a cursor for the previous page shows that a page is not the first. With a total, it is whole if its
+pages have that many items.
 
 Loki and Jaeger say nothing of the kind, so their readers note if a default limit was reached.
 """
@@ -21,6 +22,7 @@ if TYPE_CHECKING:
 
 INCOMPLETE: Final = "the server reports that its response may be incomplete"
 
+_PLACES: Final = ("", "meta.", "links.", "pagination.")
 _CURSORS: Final = (
     "NextToken",  # X-Ray, CloudWatch, and any output of AWS's command line
     "nextToken",  # CloudWatch Logs
@@ -29,9 +31,13 @@ _CURSORS: Final = (
     "nextPageToken",  # Google's APIs, to which Jaeger's third one conforms
     *(
         place + name  # the usual names in other APIs, such as Phoenix's ``next_cursor``
-        for place in ("", "meta.", "links.", "pagination.")
+        for place in _PLACES
         for name in ("next", "next_cursor", "nextCursor", "next_page", "has_more", "hasMore")
     ),
+)
+_BACKWARD: Final = (
+    "cursors.prev",  # LangSmith
+    *(place + name for place in _PLACES for name in ("prev", "previous", "prev_cursor")),
 )
 _TOTALS: Final = (
     "total.value",  # Elasticsearch
@@ -40,7 +46,7 @@ _TOTALS: Final = (
     "meta.total_items",  # as its Python client writes it
     "rows_before_limit_at_least",  # ClickHouse
 )
-_KEYS: Final = frozenset(name.partition(".")[0] for name in (*_CURSORS, *_TOTALS))
+_KEYS: Final = frozenset(name.partition(".")[0] for name in (*_CURSORS, *_BACKWARD, *_TOTALS))
 _LISTS: Final = ("hits", "data", "runs", "events", "Traces", "TraceSummaries", "MetricDataResults")
 
 _ITEMS = msgspec.json.Decoder(list[msgspec.Raw])
@@ -51,6 +57,7 @@ class _Page(NamedTuple):
 
     path: Path
     position: str
+    has_previous: bool
     has_next: bool
     items: int
     total: int
@@ -77,7 +84,8 @@ class Pages:
         if total and items >= total:  # it needs no other page, and completes none
             return
         has_next = any(_value(said, name) for name in _CURSORS)
-        page = _Page(path, position, has_next, items, total)
+        has_previous = any(_value(said, name) for name in _BACKWARD)
+        page = _Page(path, position, has_previous, has_next, items, total)
         self._answers[frozenset(response) - _KEYS].append(page)
 
     def extend(self, other: Pages) -> None:
@@ -96,6 +104,8 @@ class Pages:
                 yield last.path, last.position, f"{INCOMPLETE}: {problem}"
             elif all(page.has_next for page in pages):
                 yield last.path, last.position, f"{INCOMPLETE}: the next page was not imported"
+            elif all(page.has_previous for page in pages):
+                yield last.path, last.position, f"{INCOMPLETE}: the first page was not imported"
 
 
 def _value(said: Mapping[str, Any], name: str) -> Any:

@@ -105,3 +105,18 @@ def test_search_that_timed_out_has_no_verdict(tmp_path):
     (path := tmp_path / "search.json").write_text(json.dumps(pages), encoding="utf-8")
     with pytest.warns(formats.NotAllRead):
         assert not lab.gate(formats.read(path), at_most={"p50": "1s"})
+
+
+@pytest.mark.parametrize("name", ["previous", "cursors.prev", "links.prev", "meta.prev_cursor"])
+def test_last_page_needs_the_first_if_it_refers_to_one(tmp_path, name):
+    def page(n):
+        key, _, inner = name.partition(".")
+        rows = [{"timestamp": times(n)[0], "duration_ms": 500, "status": 200}]
+        cursor = "earlier" if n else None
+        answer = {"data": rows, key: {inner: cursor} if inner else cursor}
+        (path := tmp_path / f"{n}.json").write_text(json.dumps(answer), encoding="utf-8")
+        return path
+
+    with pytest.warns(formats.NotAllRead):
+        assert not lab.gate(formats.read(page(1)), at_most={"p50": "1s"})
+    assert lab.gate(formats.read(page(1), page(0)), at_most={"p50": "1s"})
