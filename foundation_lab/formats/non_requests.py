@@ -28,7 +28,7 @@ from foundation_lab.formats.schema import CALL
 from foundation_lab.recording.work.checks import TCP, UPGRADED
 from foundation_lab.tables.agreement import agreed
 from foundation_lab.tables.roles.columns import HEADINGS, find, letters
-from foundation_lab.tables.roles.statuses import HTTP_STATUS, as_word
+from foundation_lab.tables.roles.statuses import HTTP_STATUS, PENDING, SWITCHING_PROTOCOLS, as_word
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -51,9 +51,6 @@ FAILED_HANDSHAKE: Final = r"[0-9]\] [^ /]+/[^ ]+: [A-Z]"
 OF_TCP: Final = "Tcp"
 """How the `log_type` of a line about a TCP connection begins."""
 
-SWITCHING_PROTOCOLS: Final = 101
-
-_PENDING: Final = ("pending", "running", "in_progress", "in_flight")
 _OF_UNUSED: Final = (400, 408)
 """The statuses for a client that left, and for one that sent nothing until the server gave up."""
 
@@ -175,7 +172,7 @@ def _are_suspects(columns: pl.DataFrame, dialect: Dialect) -> pl.Series:
 
 def _is_unusual(status: object) -> bool:
     text = str(status).strip()
-    return _code_of(text) in (0, SWITCHING_PROTOCOLS, *_OF_UNUSED) or as_word(text) in _PENDING
+    return _code_of(text) in (0, SWITCHING_PROTOCOLS, *_OF_UNUSED) or as_word(text) in PENDING
 
 
 def _code_of(status: str) -> int | None:
@@ -200,7 +197,7 @@ def _judged(
     statuses = status.unique()
     code = status.replace_strict(statuses, list(map(_code_of, statuses)), return_dtype=pl.Int64)
     is_zero = status.str.contains(r"^0+(?:\.0)?$")
-    pending = [each for each in outcome.unique() if as_word(each) in _PENDING]
+    pending = [each for each in outcome.unique() if as_word(each) in PENDING]
     is_pending = outcome.is_in(pending) & (options.unknown_outcome is None)
     is_interim = text("log_type").str.contains(_BEFORE_END)
     has_id = ~text("correlation_id").is_in(("", "-"))  # only then can its last line be found

@@ -18,7 +18,7 @@ from foundation_lab.formats.documents import documents
 from foundation_lab.formats.outcomes import of_span
 from foundation_lab.formats.schema import CALL, ROWS
 from foundation_lab.recording.work.checks import UPGRADED
-from foundation_lab.tables.roles.statuses import of_error
+from foundation_lab.tables.roles.statuses import SWITCHING_PROTOCOLS, of_error
 from foundation_lab.units.clock import LATEST, nanoseconds
 
 if TYPE_CHECKING:
@@ -99,7 +99,7 @@ def _event(entry: _Entry) -> str:
     the status 0, and null for the error.
     """
     response = entry.response or _Response()
-    if response.status == non_requests.SWITCHING_PROTOCOLS:
+    if response.status == SWITCHING_PROTOCOLS:
         return UPGRADED
     if response.of_chrome or response.of_playwright:
         return CALL

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
 from typing import Any, Final
 from weakref import WeakKeyDictionary
@@ -11,6 +12,8 @@ import polars as pl
 from foundation_lab.recording.calls.table import requests_among
 from foundation_lab.recording.frames import dataframes
 from foundation_lab.recording.missing_data.unknown_outcomes import without_old_mark
+from foundation_lab.tables.roles import statuses
+from foundation_lab.tables.roles.columns import letters
 from foundation_lab.tables.roles.log_columns import SAMPLE, LogColumns
 
 _OF_A_RUN: Final = {"sequence", "time", "correlation_id"}
@@ -96,10 +99,21 @@ def is_simulated(data: Any) -> bool:
 
 
 def has_own_columns(rows: pl.DataFrame) -> bool:
-    """Return whether rows have a `duration` and words for their `outcome`, as those of a run do."""
+    """Return whether rows have a `duration` and words for their `outcome`, as those of a run do.
+
+    Such rows are all taken for finished requests, so a log with any other row does not count.
+    """
     has_words = rows.schema.get("outcome") in (pl.String, pl.Categorical, pl.Enum)
     has_words |= "outcome" in rows.columns and not rows["outcome"].count()  # pandas reads NaN
-    return has_words and rows.schema.get("duration", pl.String) != pl.String
+    has_durations = rows.schema.get("duration", pl.String) != pl.String
+    return has_words and has_durations and (is_of_a_run(rows) or not _has_non_requests(rows))
+
+
+def _has_non_requests(rows: pl.DataFrame) -> bool:
+    names = (name for name in rows.columns if re.fullmatch(statuses.STATUS_HEADING, letters(name)))
+    codes = {str(code).removesuffix(".0") for name in names for code in rows[name].unique()}
+    words = {statuses.as_word(str(word)) for word in rows["outcome"].unique()}
+    return str(statuses.SWITCHING_PROTOCOLS) in codes or not words.isdisjoint(statuses.PENDING)
 
 
 def _as_names(given: Any) -> set[str]:

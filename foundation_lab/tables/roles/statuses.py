@@ -75,6 +75,10 @@ TEXTS: Final = {
 }
 """Outcomes by text in lower case, with underscores between words."""
 
+PENDING: Final = ("pending", "running", "in_progress", "in_flight")
+SWITCHING_PROTOCOLS: Final = 101
+"""The outcomes of work in flight, and the status of a connection. Neither is a finished request."""
+
 STATUS_HEADING: Final = r"(.*(http|res\w*|reply|return|status))?code|.*status"
 """The `letters` of headings that may have HTTP statuses below them."""
 

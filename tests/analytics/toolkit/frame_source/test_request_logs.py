@@ -284,3 +284,13 @@ def test_routes_are_those_of_the_import():
     log = pd.DataFrame(LOG | {"route": [f"/users/{1000 + each}" for each in MS]})
     found = lab.percentiles(log, by="route").frame
     assert found.equals(lab.percentiles(lab.read(log), by="route").frame)
+
+
+@pytest.mark.parametrize(("status", "outcome"), [(101, "ok"), ("101", "OK"), (200, "pending")])
+def test_rows_with_own_outcomes_may_be_no_finished_requests(status, outcome):
+    rows = [(1_772_452_800 + n, 0.1, type(status)(200), "ok") for n in range(9)]
+    rows.append((1_772_452_810, 600.0, status, outcome))
+    frame = pl.DataFrame(rows, ["start", "duration", "status", "outcome"], orient="row")
+    figures = lab.percentiles(frame).frame.row(0, named=True)
+    assert figures["p99"] in {0.1, None}
+    assert not figures["error_rate"]
