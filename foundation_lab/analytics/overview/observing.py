@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import numpy as np
 
@@ -29,6 +29,10 @@ if TYPE_CHECKING:
     from foundation_lab.analytics.toolkit.source import Source
     from foundation_lab.measures.items import Numbers
 
+_SLIVER: Final = 1 / 4
+_LONGEST_SLIVER: Final = 60.0
+"""A sliver is shorter than this part of a window, and than so many seconds."""
+
 
 class Observed(NamedTuple):
     """One run, whose streams still lack their metrics, and its work."""
@@ -42,6 +46,9 @@ def observe_run(
 ) -> Observed:
     """Examine a run whose windows begin at `origin`. That of a sweep is one of so many `runs`."""
     (number, edges), limits = _edges(source.scope, origin, windows), Limits(source)
+    # A sweep's seeds must share their edges, and `window=` gives those of `lab.percentiles`.
+    if runs is None and source.query.windows is None:
+        number, edges = _without_slivers(number, edges, windows)
     code, digest = None, ""
     if isinstance(source.data, Events) and runs is None:
         code = code_by_digest(source.data) if purpose is Purpose.REPORT else code_for(source.data)
@@ -76,7 +83,9 @@ def run_of(
 ) -> ShownRun:
     """Return a run with the metrics of its streams, or all the seeds of a setting as one."""
     seeds, study = [one.run for one in observed], Study([one.work for one in observed])
-    number, edges = _edges(scope, origin, windows)
+    number, edges = seeds[0].first_window, seeds[0].edges
+    if is_sweep:
+        number, edges = _edges(scope, origin, windows)
     # The workers of a sweep may have summarised each window, and no other period.
     starts = [] if is_sweep else [start for lane in seeds[0].lanes for start, _ in lane.spans]
     first_fault = min(starts, default=None)
@@ -103,3 +112,13 @@ def _edges(scope: Scope, origin: float, windows: Windows) -> tuple[int, Numbers]
     """Return the number of a run's first window, and the edges of its windows."""
     own, (first, last) = windows.over(scope.period, origin, calendar=scope.calendar), scope.period
     return min(own), np.array([*(start for start, _ in own.values()), last]).clip(first, last)
+
+
+def _without_slivers(number: int, edges: Numbers, windows: Windows) -> tuple[int, Numbers]:
+    """Join a sliver at either end to its neighbour: one request in 10 ms is no load of 100/s."""
+    shortest = min(windows.length * _SLIVER, _LONGEST_SLIVER)
+    if len(edges[1:-1]) and edges[-1] - edges[-2] < shortest:
+        edges = np.delete(edges, -2)
+    if len(edges[1:-1]) and edges[1] - edges[0] < shortest:
+        return number + 1, np.delete(edges, 1)
+    return number, edges

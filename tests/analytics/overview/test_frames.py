@@ -145,3 +145,12 @@ def test_every_kind_of_input_has_the_streams_of_percentiles(name):
     columns = ["stream", "count", "p50", "p99"]
     assert set(found.frame[columns].rows()) == set(expected[columns].fill_nan(None).rows())
     assert found.plot().data
+
+
+@pytest.mark.parametrize("first", [0, 14.99])
+@pytest.mark.parametrize("metric", ["arrivals", "throughput"])
+def test_sliver_of_a_window_is_no_peak(first, metric):
+    starts = 1_772_452_800 + first + np.arange(601)
+    log = pl.DataFrame({"start": starts, "duration_ms": 5, "status": 200})
+    rates = lab.overview(log).series.filter(metric=metric)["value"]
+    assert rates.to_list() == pytest.approx([1] * len(rates), rel=0.1)
