@@ -129,9 +129,9 @@ def backtest(
         then reads the most recent samples. For imports, rules can also read the imported metrics.
         Because there is no history before an import starts, a rule that missing history could
         trigger, such as ``increase(orders[1h]) < 10``, does not fire until its window has filled,
-        and a note reports if that made a difference. A mean or ratio fires earlier only if its
-        first full window also meets the condition. An imported series with a regular step above
-        five minutes keeps each value until the next sample or stale marker.
+        and a note reports if that made a difference. A mean, quantile or ratio fires earlier only
+        if its first full window also meets the condition. An imported series with a regular step
+        above five minutes keeps each value until the next sample or stale marker.
 
         **Servers.** With ``backtest("http://localhost:9090", rules, last="7d")``, Prometheus
         evaluates the expressions and no raw samples are fetched. The recording rules that you pass,

@@ -36,7 +36,8 @@ def learn(
 
     Raises:
         InvalidRecording: If the recording has no calls, does not say which ones failed, or has more
-            concurrent ones than `users` could have sent.
+            concurrent ones than `users` could have sent. Also if a consumer's
+            ``messaging.batch.message_count`` varies, as a model's batches never grow.
         InvalidFile: If the file contains no telemetry.
         ValueError: If `form`, `sample_rate`, `max_requests` or `users` is invalid.
 

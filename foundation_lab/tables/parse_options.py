@@ -59,6 +59,9 @@ class ParseOptions(msgspec.Struct, frozen=True):
     Without `time_zone`, a table that repeats or skips an hour at a clock change is also refused;
     set the zone to `UTC` to accept its times as written.
 
+    **Sizes:** a compressed table may expand to 600 MB, 10 million rows and 100 million values, and
+    a workbook to 20 million cells. Larger files get higher limits.
+
     Attributes:
         encoding: Python's name of the text encoding, such as ``cp1250``. By default, text that is
             neither UTF-8 nor UTF-16 is read as Windows-1252, with a note.
