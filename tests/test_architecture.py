@@ -177,7 +177,7 @@ def test_constants_name_existing_modules() -> None:
                 values = value if isinstance(value, tuple | set | frozenset | dict) else [value]
                 named |= {each for each in values if name.isupper() and isinstance(each, str)}
     ours = {name for name in named if re.fullmatch(rf"{PACKAGE}\.[\w.]+", name)}
-    ours -= {f"{PACKAGE}.origin", f"{PACKAGE}.start"}  # attributes of exported spans
+    ours -= {f"{PACKAGE}.{name}" for name in ("lacks_outcomes", "origin", "start")}  # in exports
     assert len(ours) > 50
     assert {name for name in ours if not any(f"{m}.".startswith(name) for m in modules)} == set()
 
