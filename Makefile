@@ -60,6 +60,7 @@ check-service: schema manual  ## the tests that concern a new service: make chec
 	$(call PART_PYTEST,services) $(SIMULATED_PART_TESTS) tests/services/roles tests/investigation/test_every_service.py \
 	    tests/scenario/test_build.py tests/scenario/sections/services/test_services.py tests/time_units/test_units_of_time.py tests/test_oracles.py \
 	    tests/test_laws_at_events.py::test_invariants_hold_at_every_event_of_a_family \
+	    tests/core/test_no_garbage.py tests/services/test_policy.py tests/recording/work/test_service_calls.py \
 	    tests/test_project.py::test_every_service_error_is_exported_at_the_top_level
 
 check-analysis: manual  ## the same for an analysis: make check-analysis NAME=percentiles

@@ -6,7 +6,7 @@ With them, the tests that try every part of the package need no entry for a new 
 import inspect
 import re
 
-from foundation_lab import services
+from foundation_lab import Simulation, services
 
 SERVICES = [
     each
@@ -14,6 +14,34 @@ SERVICES = [
     if isinstance(each := getattr(services, name), type) and issubclass(each, services.Service)
 ]
 WRAPPERS = [each for each in SERVICES if hasattr(each, "call") and not hasattr(each, "request")]
+SERVERS = [
+    each
+    for each in SERVICES
+    if hasattr(each, "request") and each is not services.CustomService  # only its subclasses work
+]
+
+
+def unlisted(classes, builders):
+    """Return the classes of service that no `build(sim)` of a test's own table creates."""
+    listed = set()
+    for build in builders:
+        build(sim := Simulation())
+        listed |= {type(each) for each in sim.components.values()}
+    return [each for each in classes if each not in listed]
+
+
+def service_arguments(cls, table, *, seconds, concurrency=4):
+    """Return plain arguments for a service that has no entry in `table`, a test's own table."""
+    advice = f"add it to {table}"
+    required = plain_arguments(cls, after=2, otherwise=advice, seconds=seconds)
+    of_servers = {"service_time": seconds, "concurrency": concurrency}
+    options = inspect.signature(cls).parameters
+    return required | {name: value for name, value in of_servers.items() if name in options}
+
+
+def plain_service(cls, table, sim, name="it", *, seconds=0.125, concurrency=4):
+    """Build a service with those arguments."""
+    return cls(sim, name, **service_arguments(cls, table, seconds=seconds, concurrency=concurrency))
 
 
 def plain_value(annotation, seconds):

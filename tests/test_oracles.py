@@ -19,7 +19,7 @@ from foundation_lab.faults import Fault
 from foundation_lab.scenario.sections import services
 from foundation_lab.units.quantities import PositiveSeconds
 from foundation_lab.workloads.request import Sender
-from tests.plain_arguments import WRAPPERS
+from tests.plain_arguments import SERVERS, WRAPPERS
 from tests.suites import ROOT
 from tests.time_units.models import MODELS, plain_model
 from tests.time_units.scaling import assert_is_the_same_in_every_unit, course
@@ -132,10 +132,10 @@ def test_models_cover_every_service_fault_and_workload():
             found |= set(sim.recording.frame("fault.injected")["kind"])
     services = {cls.__name__ for cls in (*kinds(Service), *kinds(Sender))}
     faults = {cls.__name__ if cls.__name__ in NO_MODEL else cls.kind for cls in kinds(Fault)}
-    for wrapper in WRAPPERS:
-        if wrapper.__name__ not in found | NO_MODEL:
-            assert_is_the_same_in_every_unit(plain_model(wrapper))
-            found.add(wrapper.__name__)
+    for cls in (*WRAPPERS, *SERVERS):
+        if cls.__name__ not in found | NO_MODEL:
+            assert_is_the_same_in_every_unit(plain_model(cls))
+            found.add(cls.__name__)
     assert (services | faults) - found == NO_MODEL, "add a model to tests/time_units/models.py"
 
 

@@ -7,6 +7,7 @@ from functools import partial
 import foundation_lab as fl
 from foundation_lab import agents, services, workloads
 from foundation_lab.simulation.resources import disciplines, shedding
+from tests.plain_arguments import SERVERS, plain_service, unlisted
 from tests.services.wrappers import WRAPPERS
 from tests.verdicts.teams import PROTOCOLS, add_team
 
@@ -253,7 +254,6 @@ _CALLED = {
     ),
     "backend with deadlines": lambda sim: _db(sim, discipline=disciplines.EarliestDeadline()),
     "backend that finishes abandoned calls": partial(_db, abandoned="served"),
-    "processor sharing": lambda sim: services.ProcessorSharing(sim, "cpu", service_time=0.125),
     "event loop": lambda sim: services.EventLoop(
         sim, "loop", steps=[services.Cpu(0.125), services.Io(0.125)]
     ),
@@ -263,6 +263,11 @@ _CALLED = {
     "supervised backend": _watched,
     "custom service": lambda sim: Printer(sim, "printer"),
     "custom service with a loop": lambda sim: Batcher(sim, "batcher"),
+}
+_CALLED |= {
+    cls.__name__: partial(plain_service, cls, f"_CALLED in {__file__}")
+    for cls in unlisted(SERVERS, _CALLED.values())
+    if cls is not fl.Server  # it needs endpoints, which the models below add
 }
 
 MODELS = {

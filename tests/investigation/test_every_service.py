@@ -6,7 +6,7 @@ from foundation_lab import analytics, lab
 from foundation_lab.scenario.model import Scenario
 from foundation_lab.scenario.sections.services import KINDS
 from foundation_lab.scenario.sections.services.service import CallPosition
-from tests.plain_arguments import plain_arguments
+from tests.plain_arguments import plain_arguments, service_arguments
 
 DB = {"kind": "backend", "concurrency": 8, "service_time": {"kind": "exponential", "mean": 0.02}}
 WORKER = {"kind": "consumer", "queue": "it", "concurrency": 4, "call": ["db"]}
@@ -30,12 +30,17 @@ AT_THE_END = {
     "backend": {"it": DB | {"concurrency": 4}},
     "event_loop": {"it": {"workers": 4, "steps": [{"cpu": 0.02}]}},
     "load_balancer": {"it": {"hosts": ["db"]}},
-    "processor_sharing": {"it": {"service_time": 0.02, "concurrency": 4}},
     "queue": {"it": {}, "worker": WORKER},
     "replica_set": {"it": {"replicas": 2, "backend": DB}},
     "server": {"it": {"workers": 4, "endpoints": {"get": [0.02, "db"]}}},
 }
 """For each kind that ends a call, its keys as `it`, and further services."""
+
+AT_THE_END |= {
+    kind: {"it": service_arguments(section.origins[0], f"AT_THE_END in {__file__}", seconds=0.02)}
+    for kind, section in KINDS.items()
+    if section.call_position is CallPosition.END and kind not in AT_THE_END
+}
 
 BEHIND_A_QUEUE = {
     "broker": (

@@ -12,7 +12,6 @@ from foundation_lab.services import (
     Bulkhead,
     Cache,
     CircuitBreaker,
-    ClientRateLimiter,
     ConnectionManager,
     Fallback,
     Hedge,
@@ -30,11 +29,16 @@ from foundation_lab.services import (
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.simulation.resources.disciplines import AdaptiveLifo
 from foundation_lab.simulation.resources.shedding import ControlledDelay
+from tests import plain_arguments as plain
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator
 
     from foundation_lab.services.policy import Caller
+
+
+def _named(make: Callable[[Simulation, str], Caller], sim: Simulation) -> Caller:
+    return make(sim, "it")
 
 
 WRAPPERS: dict[str, Callable[[Simulation, str], Caller]] = {
@@ -47,7 +51,6 @@ WRAPPERS: dict[str, Callable[[Simulation, str], Caller]] = {
     "bulkhead": lambda sim, name: Bulkhead(sim, name, max_concurrent=2),
     "bulkhead with a queue": lambda sim, name: Bulkhead(sim, name, max_concurrent=1, max_wait=1.5),
     "cache": lambda sim, name: Cache(sim, name, ttl=1, negative_ttl=0.5),
-    "client rate limiter": ClientRateLimiter,
     "fallback": lambda sim, name: Fallback(sim, name, value="instead"),
     "hedge": lambda sim, name: Hedge(sim, name, delay=1.5, non_fatal=TimedOut),
     "limiter": lambda sim, name: RateLimiter(sim, name, lambda: TokenBucket(rate=1, capacity=3)),
@@ -85,6 +88,10 @@ WRAPPERS: dict[str, Callable[[Simulation, str], Caller]] = {
     ),
     "retry": lambda sim, name: Retry(sim, name, max_attempts=2, backoff=fixed_backoff(0.5)),
     "timeout": lambda sim, name: Timeout(sim, name, 1.5),
+}
+WRAPPERS |= {
+    cls.kind.replace("_", " "): partial(plain.plain_service, cls, f"WRAPPERS in {__file__}")
+    for cls in plain.unlisted(plain.WRAPPERS, (partial(_named, make) for make in WRAPPERS.values()))
 }
 
 

@@ -62,22 +62,22 @@ def sometimes(sim: Simulation, pattern: str) -> Callable[[], None]:
     return call
 
 
-def plain_model(wrapper: type[Any]) -> Model:
-    """Return a model for a service that wraps calls, in which all its times last three units."""
+def plain_model(service: type[Any]) -> Model:
+    """Return a model for a service that takes calls, in which all its times last three units."""
 
     def build(sim: Simulation, s: Unit) -> None:
         advice = f"write a model for it in {__file__}"
-        arguments = plain_arguments(wrapper, after=2, otherwise=advice, seconds=s(3))
-        for each in signature(wrapper).parameters.values():
+        arguments = plain_arguments(service, after=2, otherwise=advice, seconds=s(3))
+        for each in signature(service).parameters.values():
             if re.search("Seconds|Duration|PerSecond", str(each.annotation)) and each.default:
                 arguments[each.name] = plain_value(each.annotation, s(3))
-        one, times, call = wrapper(sim, "it", **arguments), count(), sometimes(sim, "...x.")
+        one, times, call = service(sim, "it", **arguments), count(), sometimes(sim, "...x.")
 
         def work():
             yield s((1, 3, 2, 4, 6, 3, 5)[next(times) % 7])
             call()
 
-        every(sim, s(1), lambda: one.call(work))
+        every(sim, s(1), getattr(one, "request", lambda: one.call(work)))
 
     return build
 

@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import json
 import random
+from copy import deepcopy
 from dataclasses import dataclass, field
 
 from foundation_lab import Simulation, Workload, lab, poisson
+from tests import plain_arguments as plain
 from tests.verdicts.defects import DEFECTS
 from tests.verdicts.oracle import UNTIL
 from tests.verdicts.teams import MEMBERS, PROTOCOLS, add_team
@@ -28,6 +30,24 @@ WRAPPERS = {
     "timeout": {"seconds": 4},
 }
 SERVERS = ("backend", "backend", "server", "load_balancer", "replica_set")
+STEPS = {
+    "cpu": {"kind": "processor_sharing", "concurrency": 8, "service_time": 0.01},
+    "loop": {"kind": "event_loop", "steps": [{"cpu": 0.01}, {"io": 0.01}]},
+}
+"""The services that a server may call before its database."""
+
+_LISTED = {*WRAPPERS, *SERVERS, *(each["kind"] for each in STEPS.values())}
+_LISTED.add("outlier_detector")  # a key of its load balancer
+
+
+def _others(classes):
+    """Return plain keys for the kinds of service that have no entry above."""
+    others = (cls for cls in classes if cls.kind not in _LISTED)
+    return {cls.kind: plain.service_arguments(cls, __file__, seconds=0.01) for cls in others}
+
+
+WRAPPERS |= _others(plain.WRAPPERS)
+STEPS |= {kind: {"kind": kind, **keys} for kind, keys in _others(plain.SERVERS).items()}
 FAULTS = (
     {"kind": "outage"},
     {"kind": "pause"},
@@ -220,10 +240,9 @@ def _add_database(services, draw, kind):
             services["balancer"] = {"kind": kind, "hosts": ["db", "spare"], "outliers": outliers}
             return "balancer"
         case "server":
-            services["cpu"] = {"kind": "processor_sharing", "concurrency": 8, "service_time": 0.01}
-            services["loop"] = {"kind": "event_loop", "steps": [{"cpu": 0.01}, {"io": 0.01}]}
+            services |= deepcopy(STEPS)
             services["monitor"] = {"kind": "health_monitor", "watch": [{"service": "db"}]}
-            services["api"] = server | {"endpoints": {"buy": [draw.choice(["cpu", "loop"]), "db"]}}
+            services["api"] = server | {"endpoints": {"buy": [draw.choice(list(STEPS)), "db"]}}
         case "replica_set":
             services["api"] = {"kind": kind, "backend": server, "replicas": 2}
             limits = {"minimum": 2, "maximum": 4}

@@ -51,6 +51,8 @@ FAMILIES: Final = {
 class ServiceSummary(msgspec.Struct, frozen=True):
     """The summary of one service: what it contains, and how reports show it."""
 
+    table: ClassVar[str]
+    """The name of its table in `Recording.frame`, and of its field in `reporting.Summary`."""
     about: ClassVar[Description]
     by: ClassVar[str | None] = None
     """The field of events that names the entry; by default the one that names the service."""

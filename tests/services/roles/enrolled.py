@@ -1,5 +1,9 @@
-"""The services that the conformance tests try, by role. Each is built with the name ``subject``."""
+"""The services that the conformance tests try, by role. Each is built with the name ``subject``.
 
+A wrapper, gate or server without an entry is built with plain arguments.
+"""
+
+import inspect
 import sys
 from functools import partial
 from itertools import count
@@ -7,6 +11,7 @@ from types import ModuleType
 
 import foundation_lab as fl
 from foundation_lab.services import async_operation
+from tests import plain_arguments as plain
 from tests.manual.blocks import blocks_of
 
 WORK = 2
@@ -54,8 +59,6 @@ def _cache(sim):
 
 
 WRAPPERS = {
-    "adaptive limiter": calling(fl.AdaptiveLimiter),
-    "breaker": calling(fl.CircuitBreaker),
     "bulkhead": calling(fl.Bulkhead, max_concurrent=9),
     "cache": _cache,
     "hedge": calling(fl.Hedge, delay=99),
@@ -70,17 +73,8 @@ WRAPPERS = {
 }
 """The last two have the role of a server, but their `call` wraps that of their caller."""
 
-SELF_TIMES = {
-    "link": 0.25,
-    "manual: proxy": 0.25,
-    "manual: proxy as a server": 0.25,
-    "manual: gateway": 0.01,
-}
-"""The seconds that some wrappers add to each call."""
-
 GATES = {
     "balancer": _balancer,
-    "client rate limiter": calling(fl.ClientRateLimiter),
     "fallback": calling(fl.Fallback, value=0, on=fl.CircuitOpen),
     "pool": calling(fl.ConnectionManager, size=9),
     "resource manager": calling(fl.ResourceManager, "gpu", limits={"gpu": 9}),
@@ -103,9 +97,7 @@ def _server(sim):
 
 
 SERVERS = {
-    "backend": requesting(fl.Backend, service_time=WORK),
     "event loop": requesting(fl.EventLoop, steps=[fl.Cpu(WORK)]),
-    "processor sharing": requesting(fl.ProcessorSharing, service_time=WORK, concurrency=1),
     "server": _server,
     "manual: encoder": requesting(GUIDE["Encoder"], WORK),
     "manual: gpu": requesting(GUIDE["Gpu"]),
@@ -138,3 +130,21 @@ WITHOUT_CALLS = {
     fl.ReplicaSet: "its balancer and its replicas record the calls",
 }
 """The services with a method `call` or `request` that need no role, and the reason."""
+
+
+def roles_of(cls):
+    """Return the roles of a class's events, without that of the delays which faults cause."""
+    parts = (getattr(value, "call_part", None) for _, value in inspect.getmembers(cls))
+    return {part.kind.role for part in parts if part and part.kind.name != "transit"}
+
+
+def _enrol_the_others(table, role, classes, builder, seconds):
+    for cls in plain.unlisted(classes, table.values()):
+        if role in roles_of(cls):
+            options = plain.service_arguments(cls, __file__, seconds=seconds, concurrency=1)
+            table[cls.__name__] = builder(cls, **options)
+
+
+_enrol_the_others(WRAPPERS, "wrapper", plain.WRAPPERS, calling, 0.125)
+_enrol_the_others(GATES, "gate", plain.WRAPPERS, calling, 0.125)
+_enrol_the_others(SERVERS, "server", plain.SERVERS, requesting, WORK)

@@ -12,7 +12,7 @@ from foundation_lab.services.catalogue import built_in_services
 from foundation_lab.telemetry.call_parts import Role
 from tests.manual.blocks import BLOCKS
 from tests.services.roles import enrolled
-from tests.services.roles.enrolled import WORK
+from tests.services.roles.enrolled import WORK, roles_of
 
 
 def ended(sim, until=50):
@@ -101,10 +101,11 @@ class TestWrappersAndGates:
         assert usage_of(run, "db")["utilisation"] > 0.95
         assert run.work("journeys")["duration"][:3].to_list() == run.requests["duration"].to_list()
 
-    def test_its_self_time_is_what_it_adds(self, name):
+    def test_its_self_time_is_what_it_adds(self):
         db = database(self.sim)
         run = through_api(self.sim, lambda: self.call(db.request))
-        assert self_time_of(run) == pytest.approx(enrolled.SELF_TIMES.get(name, 0))
+        (duration,) = run.requests["duration"]
+        assert self_time_of(run) == pytest.approx(duration - WORK)
 
     def test_each_open_call_counts_once(self):
         db = database(self.sim)
@@ -237,12 +238,6 @@ def classes_in(role):
     for build, sim in sim_of.items():
         build(sim, *[invalid] * (len(inspect.signature(build).parameters) - 1))
     return {type(each) for sim in sim_of.values() for each in sim.components.values()}
-
-
-def roles_of(cls):
-    """Return the roles of a class's events, without that of the delays which faults cause."""
-    parts = (getattr(value, "call_part", None) for _, value in inspect.getmembers(cls))
-    return {part.kind.role for part in parts if part and part.kind.name != "transit"}
 
 
 def test_every_role_is_tried():

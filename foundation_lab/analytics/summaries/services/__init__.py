@@ -1,5 +1,5 @@
 """One summary class for each kind of service that appears in summaries, tables and text.
 
-See `summaries.fields` for how fields are computed, and `results.description` for how they are
-displayed. To put a new class to use, add it to `kinds`, and a field for it to `reporting.Summary`.
+See `summaries.fields` for how fields are computed, and `analytics.results.description` for how they
+are displayed. `kinds` finds the classes, and `reporting.Summary` has a typed field for each.
 """

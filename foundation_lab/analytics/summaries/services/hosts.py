@@ -44,6 +44,7 @@ class Backend(ServiceSummary, frozen=True):
         service_time: Service time of processed requests.
     """
 
+    table: ClassVar = "backends"
     about: ClassVar = Description(
         "Backends",
         "backend = name, served, failed, rejected, abandoned, concurrency, mean_busy, utilisation, "
@@ -98,6 +99,7 @@ class EventLoop(ServiceSummary, frozen=True):
         lag: Time per request spent ready, waiting for the loop.
     """
 
+    table: ClassVar = "event_loops"
     about: ClassVar = Description(
         "Event loops",
         "event loop = name, served, failed, rejected, abandoned, lagged, mean_busy, lag.mean, "
@@ -136,6 +138,7 @@ class Server(ServiceSummary, frozen=True):
             recording of more than `MAX_EVENTS_OF_CALLS` events.
     """
 
+    table: ClassVar = "servers"
     about: ClassVar = Description(
         "Servers",
         "server = name, requests, failed, workers, utilisation, time saturated = all_busy, "
@@ -185,6 +188,7 @@ class Balancer(ServiceSummary, frozen=True):
         hosts: Fraction of the requests per host, in order of the first request.
     """
 
+    table: ClassVar = "balancers"
     about: ClassVar = Description(
         "Load balancers",
         "balancer = name, picked, rejected, ejected, panics, hosts = share_by_host",
@@ -217,6 +221,7 @@ class Autoscaler(ServiceSummary, frozen=True):
         metric: Mean of its metric.
     """
 
+    table: ClassVar = "autoscalers"
     about: ClassVar = Description(
         "Autoscalers",
         "autoscaler = name, decisions, scaled_up, scaled_down, min replicas = fewest, mean, "
@@ -251,6 +256,7 @@ class Supervisor(ServiceSummary, frozen=True):
         gave_up: Times that the limit of restarts was exceeded.
     """
 
+    table: ClassVar = "supervisors"
     about: ClassVar = Description(
         "Supervisors",
         "supervisor = name, exits, restarts, failed, forced, gave_up",

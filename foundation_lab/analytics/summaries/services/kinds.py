@@ -2,31 +2,25 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
+from foundation_lab.analytics.summaries.fields import ServiceSummary
 from foundation_lab.analytics.summaries.services import hosts, limits, wrappers
 
-if TYPE_CHECKING:
-    from foundation_lab.analytics.summaries.fields import ServiceSummary
+_FIRST: Final = (
+    *("breakers", "pools", "backends", "event_loops", "balancers", "shedders", "adaptive_limits"),
+    *("queues", "autoscalers", "supervisors", "retries", "hedges", "timeouts", "fallbacks"),
+    *("bulkheads", "caches", "limiters", "resources", "servers"),
+)
+"""The tables that come first. Any others follow in alphabetical order."""
+
+_FOUND: Final = {
+    each.table: each
+    for module in (hosts, limits, wrappers)
+    for each in vars(module).values()
+    if isinstance(each, type) and ServiceSummary in each.__bases__
+}
 
 SERVICE_KINDS: Final[dict[str, type[ServiceSummary]]] = {
-    "breakers": wrappers.Breaker,
-    "pools": limits.Pool,
-    "backends": hosts.Backend,
-    "event_loops": hosts.EventLoop,
-    "balancers": hosts.Balancer,
-    "shedders": limits.Shedder,
-    "adaptive_limits": limits.AdaptiveLimit,
-    "queues": limits.Queue,
-    "autoscalers": hosts.Autoscaler,
-    "supervisors": hosts.Supervisor,
-    "retries": wrappers.Retry,
-    "hedges": wrappers.Hedge,
-    "timeouts": wrappers.Timeout,
-    "fallbacks": wrappers.Fallback,
-    "bulkheads": limits.Bulkhead,
-    "caches": wrappers.Cache,
-    "limiters": limits.Limiter,
-    "resources": limits.Resource,
-    "servers": hosts.Server,
+    name: _FOUND[name] for name in (*_FIRST, *sorted(_FOUND))
 }

@@ -43,6 +43,7 @@ class Bulkhead(ServiceSummary, frozen=True):
         wait: Waiting time of admitted calls.
     """
 
+    table: ClassVar = "bulkheads"
     about: ClassVar = Description(
         "Bulkheads",
         "bulkhead = name, admitted, rejected, rejected_share, reasons, mean_in_use, peak_in_use, "
@@ -79,6 +80,7 @@ class AdaptiveLimit(ServiceSummary, frozen=True):
         wait: Waiting time of permitted calls.
     """
 
+    table: ClassVar = "adaptive_limits"
     about: ClassVar = Description(
         "Adaptive limits",
         "limiter = name, permitted, rejected, changed, lowest, mean, highest, last, wait.mean, "
@@ -128,6 +130,7 @@ class Shedder(ServiceSummary, frozen=True):
         wait: Time in the queue of admitted calls.
     """
 
+    table: ClassVar = "shedders"
     about: ClassVar = Description(
         "Load shedding",
         "shedder = name, admitted, rejected, expired, abandoned, reasons, wait.mean, wait.p95, "
@@ -146,6 +149,7 @@ class Shedder(ServiceSummary, frozen=True):
 class Limiter(ServiceSummary, frozen=True):
     """A rate limiter: its allowed and denied requests, and the fraction denied."""
 
+    table: ClassVar = "limiters"
     about: ClassVar = Description(
         "Rate limiters", "limiter = name, allowed, denied, denied_share", kind="rate_limiter"
     )
@@ -166,6 +170,7 @@ class Resource(ServiceSummary, frozen=True):
         held: Time between acquisition and release.
     """
 
+    table: ClassVar = "resources"
     about: ClassVar = Description(
         "Limited resources",
         "resource = name, acquired, released, exhausted, wait.mean, wait.max, held.mean",
@@ -198,6 +203,7 @@ class Pool(ServiceSummary, frozen=True):
         held: Time between checkout and return of a connection.
     """
 
+    table: ClassVar = "pools"
     about: ClassVar = Description(
         "Connection pools",
         "pool = name, capacity, acquired, failed, timeouts, active, peak_active, mean_active, "
@@ -261,6 +267,7 @@ class Queue(ServiceSummary, frozen=True):
         wait: Time that a message was available before each start of a handler.
     """
 
+    table: ClassVar = "queues"
     about: ClassVar = Description(
         "Message queues",
         "queue = name, published, full, delivered, redelivered, acknowledged, dead_lettered, "

@@ -41,6 +41,7 @@ class Breaker(ServiceSummary, frozen=True):
         rejected: Rejected calls.
     """
 
+    table: ClassVar = "breakers"
     about: ClassVar = Description(
         "Circuit breakers",
         "breaker = name, state = hyphenated_state, opened, calls, succeeded, failed, timeouts, "
@@ -99,6 +100,7 @@ class Retry(ServiceSummary, frozen=True):
         backoff_seconds: Total time between attempts, in seconds.
     """
 
+    table: ClassVar = "retries"
     about: ClassVar = Description(
         "Retries",
         "retry = name, calls, attempts, attempts_per_call, succeeded, recovered, failed_attempts, "
@@ -135,6 +137,7 @@ class Hedge(ServiceSummary, frozen=True):
         duration: Duration of successful calls.
     """
 
+    table: ClassVar = "hedges"
     about: ClassVar = Description(
         "Hedges",
         "hedge = name, calls, attempts, hedged, hedged_share, won, won_by_hedge, win_share, "
@@ -168,6 +171,7 @@ class Timeout(ServiceSummary, frozen=True):
         duration: Duration of the calls that ended in time.
     """
 
+    table: ClassVar = "timeouts"
     about: ClassVar = Description(
         "Timeouts",
         "timeout = name, calls, timed_out, timed_out_share, orphaned calls = ghosts, "
@@ -192,6 +196,7 @@ class Fallback(ServiceSummary, frozen=True):
         errors: Number of these calls by error, in order of first occurrence.
     """
 
+    table: ClassVar = "fallbacks"
     about: ClassVar = Description(
         "Fallbacks", "fallback = name, calls, used, used_share, errors", kind="fallback"
     )
@@ -218,6 +223,7 @@ class Cache(ServiceSummary, frozen=True):
         age: Age of the returned values.
     """
 
+    table: ClassVar = "caches"
     about: ClassVar = Description(
         "Caches",
         "cache = name, hits, misses, hit_ratio, negative_hits, loads, coalesced = joined, puts, "
