@@ -27,7 +27,9 @@ def _defined_by(name, *texts):
 
 def _proxy(role):
     """Return the recipe's class with a role, and with names that no other test uses."""
-    (text,) = (block.text for block in blocks_of("extending") if "class Proxy" in block.text)
+    (text,) = (
+        block.text for block in blocks_of("extending") if "class Proxy(Service)" in block.text
+    )
     text = text.replace('role="server"', f'role="{role}"')
     text = text.replace("shop.", f"{role}.").replace('"proxy"', f'"{role}_proxy"')
     return _defined_by(f"{role}_recipe", text)
@@ -132,10 +134,14 @@ WITHOUT_CALLS = {
 """The services with a method `call` or `request` that need no role, and the reason."""
 
 
-def roles_of(cls):
-    """Return the roles of a class's events, without that of the delays which faults cause."""
+def call_kinds_of(cls):
+    """Return the kinds of a class's calls, without that of the delays which faults cause."""
     parts = (getattr(value, "call_part", None) for _, value in inspect.getmembers(cls))
-    return {part.kind.role for part in parts if part and part.kind.name != "transit"}
+    return {part.kind for part in parts if part and part.kind.name != "transit"}
+
+
+def roles_of(cls):
+    return {kind.role for kind in call_kinds_of(cls)}
 
 
 def _enrol_the_others(table, role, classes, builder, seconds):

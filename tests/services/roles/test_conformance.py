@@ -12,7 +12,7 @@ from foundation_lab.services.catalogue import built_in_services
 from foundation_lab.telemetry.call_parts import Role
 from tests.manual.blocks import BLOCKS
 from tests.services.roles import enrolled
-from tests.services.roles.enrolled import WORK, roles_of
+from tests.services.roles.enrolled import WORK, call_kinds_of, roles_of
 
 
 def ended(sim, until=50):
@@ -84,8 +84,9 @@ class TestWrappersAndGates:
         assert self.origin_of(database(self.sim).request, limit) == ("db", "TimedOut")
 
     def test_a_timeout_in_the_code_of_the_caller_stays_with_the_timer(self, name):
-        # A cache and a link may hold a call up at any time, and do not record when they do.
-        expected = "subject" if name in {"cache", "link"} else "limit"
+        # Some wrappers may hold a call up at any time. Only a rate limiter records when it does.
+        delays = any(kind.delays for kind in call_kinds_of(type(self.service)))
+        expected = "subject" if delays and name != "rate limiter" else "limit"
         limit = fl.Timeout(self.sim, "limit", 1)
         assert self.origin_of(lambda: self.sim.sleep(WORK), limit) == (expected, "TimedOut")
 
@@ -110,7 +111,9 @@ class TestWrappersAndGates:
     def test_each_open_call_counts_once(self):
         db = database(self.sim)
         run = overloaded(self.sim, lambda: self.call(db.request), [0, 1, 2, 3], until=5)
-        assert sorted(time for own in run.facts.open_calls.values() for time in own) == [2, 3]
+        assert sorted(time for own in run.facts.open_calls.values() for time in own) == [2, 3], (
+            "declare when a call arrived with `stating_call`, as services/network_link.py does"
+        )
 
 
 # -- Servers ---------------------------------------------------------------------------------------
