@@ -65,7 +65,9 @@ check-service: schema manual  ## the tests that concern a new service: make chec
 
 check-analysis: manual  ## the same for an analysis: make check-analysis NAME=percentiles
 	$(BIN)pytest -q --tb=short -m 'not special' $(wildcard foundation_lab/analytics/analyses/$(PART)*) \
-	    $(wildcard tests/analytics/analyses/$(PART) tests/analytics/analyses/test_$(PART).py) tests/test_docs.py tests/test_public_names.py
+	    $(wildcard tests/analytics/analyses/$(PART) tests/analytics/analyses/test_$(PART).py) tests/test_docs.py tests/test_public_names.py \
+	    tests/analytics/toolkit/test_new_analysis.py::test_analyses_import_from_the_toolkit_and_not_from_its_modules \
+	    tests/lab/test_result_protocol.py::test_every_type_that_lab_exports_or_returns_is_tested_here
 
 check-protocol: schema manual  ## the same for a protocol: make check-protocol NAME=auction
 	$(call PART_PYTEST,agents) $(SIMULATED_PART_TESTS) tests/reporting/findings/test_failed_sessions.py
