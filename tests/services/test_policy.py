@@ -22,7 +22,7 @@ from foundation_lab.services import (
 )
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.workloads.workload import request
-from tests.services.wrappers import WRAPPERS, work
+from tests.services.wrappers import PLAIN, WRAPPERS, work
 from tests.sizes import examples
 
 if TYPE_CHECKING:
@@ -101,6 +101,13 @@ def cancel(process: Process) -> None:
         process.interrupt()
 
 
+def own_delay(wrapper: str) -> float:
+    """Return the seconds that a wrapper takes for a function that returns at once."""
+    sim = Simulation(seed=1)
+    sim.run(sim.process(WRAPPERS[wrapper](sim, "one").call(lambda: None)))
+    return sim.now
+
+
 @pytest.mark.parametrize("end", ENDS)
 @pytest.mark.parametrize("wrapper", WRAPPERS)
 def test_wrapper_preserves_the_outcome_and_releases_its_resources(wrapper: str, end: str) -> None:
@@ -120,6 +127,8 @@ def test_wrapper_preserves_the_outcome_and_releases_its_resources(wrapper: str, 
     sim.run(until=40)
     assert call.value == CHANGED.get((wrapper, end), end)
     took = 0.5 if end == "cancelled" else 1.0
+    if wrapper in PLAIN and end != "cancelled":
+        took += own_delay(wrapper)
     assert ends == [pytest.approx(took + LATER.get((wrapper, end), 0.0))]
     sim.check_invariants()
     assert_nothing_is_kept(sim)

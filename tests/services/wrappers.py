@@ -89,10 +89,13 @@ WRAPPERS: dict[str, Callable[[Simulation, str], Caller]] = {
     "retry": lambda sim, name: Retry(sim, name, max_attempts=2, backoff=fixed_backoff(0.5)),
     "timeout": lambda sim, name: Timeout(sim, name, 1.5),
 }
-WRAPPERS |= {
+PLAIN = {
     cls.kind.replace("_", " "): partial(plain.plain_service, cls, f"WRAPPERS in {__file__}")
     for cls in plain.unlisted(plain.WRAPPERS, (partial(_named, make) for make in WRAPPERS.values()))
 }
+"""The wrappers without an entry above, built with plain arguments."""
+
+WRAPPERS |= PLAIN
 
 
 def work(duration: float, error: BaseException | None) -> Generator[Any, Any, str]:
