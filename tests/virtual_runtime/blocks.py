@@ -2,6 +2,7 @@
 
 import threading
 import time
+from contextlib import contextmanager, suppress
 
 import pytest
 
@@ -16,6 +17,14 @@ def suite(sim=None):
     sim = Simulation(seed=7) if sim is None else sim
     poller_of(sim).is_of_a_suite = True
     return virtual_time(sim, start=0)
+
+
+@contextmanager
+def failing_block():
+    """Run a block that ends with an exception, so that it unwinds its threads."""
+    with suppress(KeyError), virtual_time(Simulation(seed=7)) as sim:
+        yield sim
+        raise KeyError
 
 
 def started(function, *arguments, **options):

@@ -2,7 +2,8 @@
 
 Python can end a greenlet or a coroutine only by raising an exception in it, which runs its
 ``finally`` blocks. So they stay suspended, and their memory is never freed. This happens to the
-threads of a host that crashes, and to the daemons that are unfinished at the end of their block.
+threads of a host that crashes, to the daemons that are unfinished at the end of their block, and to
+all threads that are unfinished at the end of their test.
 """
 
 from __future__ import annotations

@@ -135,6 +135,7 @@ class ThreadScheduler:
         self.running_body: ThreadBody | None = None
         self.is_closing = False
         self._is_abandoned = False
+        self._ends_with_a_test = poller_of(sim).is_of_a_suite
         self.stopped: list[str] = []
         self.starts_lasting = False
         self.keeps_idle = poller_of(sim).is_of_a_suite
@@ -369,6 +370,7 @@ class ThreadScheduler:
         If nothing is due, a join can only end idle pools or report a deadlock, so it still happens.
         """
         self._stop_listening()  # a poll would count as work
+        self._ends_with_a_test = True
         self._is_abandoned = next_instant(self.sim) < inf
         self.stopped = [
             process.name
@@ -616,14 +618,21 @@ class ThreadScheduler:
         return idle, worth_keeping(paused)
 
     def _terminate(self, process: Any) -> None:
-        """End a thread: freeze a daemon, and raise an exception in any other."""
+        """End a thread: freeze it, or raise an exception in it so that it cleans up.
+
+        A daemon never cleans up, as at the exit of Python. After a test no thread does, because
+        the mocks are gone: a ``finally`` block that deletes a file would delete the real one.
+        """
         body, thread = process._generator, self._processes[process]
         ENDED.append(process.name)
         if body in self.paused:
             self.paused[body].resume()
         leftovers.remember(body, thread)
         _cancel_jobs_of(thread)
-        if body.is_daemon and body._begun:
+        is_idle_worker = (
+            thread is not None and thread in pools._threads_queues and _runs_no_job(body)
+        )
+        if body._begun and (body.is_daemon or (self._ends_with_a_test and not is_idle_worker)):
             freezing.freeze_thread(self, process, thread)
             freezing.release_holdings(self, body, thread)
         else:
@@ -666,6 +675,10 @@ def _cancel_jobs_of(thread: Any) -> None:
     jobs = None if thread is None else pools._threads_queues.get(thread)
     for job in filter(None, tuple(getattr(jobs, "_queue", ()))):
         job.future.cancel()
+
+
+def _runs_no_job(worker: ThreadBody) -> bool:
+    return all(frame.f_code is not pools._WorkItem.run.__code__ for frame in worker.frames())
 
 
 def _is_idle(process: Process) -> bool:

@@ -118,6 +118,25 @@ def test_an_unfinished_daemon_releases_its_lock_and_does_not_clean_up(pytester, 
     assert orders.exists()
 
 
+@pytest.mark.parametrize(("fixtures", "option"), MODES[:2])
+@pytest.mark.parametrize(
+    ("start", "wait"),
+    [
+        ("threading.Thread(target=serve).start()", "time.sleep(1000)"),
+        ("ThreadPoolExecutor(1).submit(serve)", "time.sleep(1000)"),
+        ("threading.Thread(target=serve).start()", "threading.Event().wait()"),
+    ],
+    ids=["thread", "job", "deadlock"],
+)
+def test_no_stopped_thread_cleans_up_without_the_mocks(pytester, fixtures, option, start, wait):
+    orders = pytester.maketxtfile(orders="real data")
+    test = DAEMON.replace("threading.Thread(target=serve, daemon=True).start()", start)
+    test = test.replace("time.sleep(1000)", wait).replace("FIXTURES", fixtures)
+    pytester.makepyfile(f"from concurrent.futures import ThreadPoolExecutor\n{test}")
+    assert "failed" not in run_pytest(pytester, option).parseoutcomes()
+    assert orders.exists()
+
+
 PIPES = """
 import multiprocessing, pytest
 from concurrent.futures import ProcessPoolExecutor

@@ -74,10 +74,9 @@ def search(pytester, call, fixtures=""):
     [
         ("use(polls)", ""),
         ("use(listens)", ""),
-        ("use(finishes)", ""),
         ("use(idles, daemon=True)", SHARED_CLOCK),
     ],
-    ids=["polls", "listens", "finishes", "idles on a shared clock"],
+    ids=["polls", "listens", "idles on a shared clock"],
 )
 def test_a_thread_that_is_not_stopped_ends_with_its_run(pytester, call, fixtures):
     result = search(pytester, call, fixtures)
@@ -86,6 +85,13 @@ def test_a_thread_that_is_not_stopped_ends_with_its_run(pytester, call, fixtures
     result.stdout.fnmatch_lines(["1 test searched in * runs: 0 with a failure*"])
     result.stdout.no_fnmatch_line("*state is leaking*")
     assert not (pytester.path / "waited for").exists()
+
+
+def test_a_thread_that_is_stopped_does_not_clean_up_and_the_search_says_so(pytester):
+    result = search(pytester, "use(finishes)")
+
+    result.assert_outcomes(passed=1)
+    result.stdout.fnmatch_lines(["not fully searched*"])
 
 
 def test_a_thread_that_can_never_end_is_a_finding(pytester):

@@ -186,7 +186,7 @@ def test_it():
 @not_on_windows("there is no watchdog")
 def test_a_wait_in_c_code_ends_the_search_without_a_finding(pytester):
     tests = """
-from foundation_lab.virtual_runtime.patching import originals
+from foundation_lab.telemetry import real_threads
 
 def test_it():
     stock, lock = Stock(), real_threads.new_lock()

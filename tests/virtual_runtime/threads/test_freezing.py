@@ -25,7 +25,14 @@ from foundation_lab import Simulation, virtual_threads
 from foundation_lab.testing import virtual_time
 from foundation_lab.virtual_runtime.threads.freezing import MOST_SOCKETS
 from tests.platforms import needs
-from tests.virtual_runtime.blocks import in_a_real_thread, in_a_thread, leave, started, suite
+from tests.virtual_runtime.blocks import (
+    failing_block,
+    in_a_real_thread,
+    in_a_thread,
+    leave,
+    started,
+    suite,
+)
 
 # -- code that must not run ------------------------------------------------------------------------
 
@@ -179,11 +186,13 @@ def test_a_thread_of_the_low_level_module_counts_as_a_daemon():
     assert ran == []
 
 
-def test_a_thread_that_is_not_a_daemon_still_cleans_up():
+@pytest.mark.parametrize(("block", "expected"), [(failing_block, ["finally"]), (suite, [])])
+def test_other_threads_clean_up_after_a_block_but_not_after_a_test(block, expected):
     ran = []
-    with suite():
+    with block():
         started(with_finally, ran)
-    assert ran == ["finally"]
+        time.sleep(1)
+    assert ran == expected
 
 
 # -- locks -----------------------------------------------------------------------------------------

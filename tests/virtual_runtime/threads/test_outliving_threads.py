@@ -22,7 +22,7 @@ from foundation_lab.virtual_runtime.threads.patching import locks_for_all_thread
 from foundation_lab.virtual_runtime.threads.real_loops import OlderThreads
 from foundation_lab.virtual_runtime.threads.scheduler import LATE_JOBS
 from tests.platforms import needs
-from tests.virtual_runtime.blocks import in_a_real_thread, started, suite
+from tests.virtual_runtime.blocks import failing_block, in_a_real_thread, started
 
 LIBRARY = """
 def serve(jobs, ends):
@@ -141,8 +141,9 @@ def test_work_from_a_thread_that_is_being_terminated_ends_it(worker):
         finally:
             worker.jobs.put(lambda: worker.ends.append("worked"))
 
-    with suite():
+    with failing_block():
         started(work)
+        time.sleep(1)
     assert worker.is_frozen()
 
 

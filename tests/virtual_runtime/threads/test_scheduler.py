@@ -22,7 +22,13 @@ from foundation_lab.testing import virtual_time
 from foundation_lab.virtual_runtime.real_io.poller import Grace, RealWait, poller_of
 from foundation_lab.virtual_runtime.threads.locks import VirtualLock
 from foundation_lab.virtual_runtime.threads.scheduler import ENDED
-from tests.virtual_runtime.blocks import in_a_real_thread, in_a_thread, started, suite
+from tests.virtual_runtime.blocks import (
+    failing_block,
+    in_a_real_thread,
+    in_a_thread,
+    started,
+    suite,
+)
 
 # -- start -----------------------------------------------------------------------------------------
 
@@ -212,7 +218,7 @@ def test_terminated_thread_that_keeps_waiting_is_abandoned_after_100_refusals():
             refusals[name] += 1
 
     refusals = {"a": -1, "b": -1}  # the first exception is the termination
-    with suite() as sim:
+    with failing_block() as sim:
         for name in refusals:
             started(stubborn, name)
         time.sleep(1)
@@ -366,9 +372,10 @@ def test_thread_that_the_cleanup_of_a_terminated_one_starts_is_terminated_too():
         finally:
             late.append(started(int, daemon=True))
 
-    with suite() as sim:
+    with failing_block() as sim:
         late = []
         started(work)
+        time.sleep(1)
     assert late[0] not in threading.enumerate()
     assert sim.living() == []
 
