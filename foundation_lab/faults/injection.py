@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterable
+from functools import partial
 from itertools import chain
 from typing import TYPE_CHECKING, Any
 
@@ -14,7 +15,7 @@ from foundation_lab.errors import SchedulingError
 from foundation_lab.faults.environment_faults import Crash, RollingDeploy
 from foundation_lab.faults.fault import Fault, Injection
 from foundation_lab.faults.request_faults import Partition
-from foundation_lab.faults.schedules import Once, When, first_chance
+from foundation_lab.faults.schedules import Once, Poisson, When, first_chance
 from foundation_lab.faults.service_faults import CapacityLoss
 from foundation_lab.simulation.checks.foreign import warn_if_foreign
 from foundation_lab.units.instants import reached
@@ -70,6 +71,7 @@ def inject(
         sim: The simulation.
         target: A service, workload, clock, agent, mailbox or network link, a list of these, or a
             `Node` to target the services on that node. A `Partition` with groups needs a network.
+            A fault that cannot act on a whole replica set strikes each replica, even a later one.
         faults: A fault, such as ``Latency(delay=0.5)``, or a list of faults.
         when: A schedule, such as ``Window(start=60, duration=30)``. By default, each fault uses its
             own `start` and `duration`.
@@ -136,22 +138,27 @@ def schedule_faults(
             "Pass a schedule, such as Once(at=60) or Window(start=60, duration=30). "
             "For several schedules, call inject() once for each."
         )
+    faults = list(_faults(faults))
     planned = [
         [
             (each, fault, when.in_seconds(sim) if when is not None else _own_schedule(fault, each))
             for each in _targets(sim, target, fault)
         ]
-        for fault in _faults(faults)
+        for fault in faults
     ]
     for each, fault, its_time in chain(*planned):
         _check(sim, fault, each, its_time, beside=when is not None)
     if is_left_out:
         return [f"{fault.kind}:{each.name}:{time.label}" for each, fault, time in chain(*planned)]
     ids = []
-    for of_one_fault in planned:
-        plans = [_schedule(sim, *plan) for plan in of_one_fault]
-        sim.faults.join(plans)
-        ids += plans
+    for fault, of_one_fault in zip(faults, planned, strict=True):
+        plans = [_Plan(sim, *each) for each in of_one_fault]
+        sim.faults.join([plan.id for plan in plans])
+        ids += [plan.id for plan in plans]
+        for replica_set in _replica_sets(sim, target, fault):
+            replicas = replica_set.backends()
+            plan = next((each for each in plans if each.target in replicas), plans[0])
+            replica_set._fleet.on_new_backend.append(partial(plan.extend_to, replica_set))
     return ids
 
 
@@ -189,21 +196,87 @@ def has_effect(fault: Fault, target: object) -> bool:
     return not (is_partial_loss and getattr(target, "workers", 1) is None)
 
 
-def _schedule(sim: Simulation, target: Any, fault: Fault, when: When) -> str:
-    warn_if_foreign(sim, *(target.members if isinstance(target, Group) else [target]))
-    fault_id = sim.faults.plan_id(fault.kind, target.name, when.label)
-    stream = sim.stream(f"fault.{fault_id}")
-    checks = sim.end_of_run.plausibility
-    checks.fault_planned(fault.kind, target.name, first_chance(when))
+def replicas_for(fault: Fault, target: Any) -> list[Any]:
+    """Return the replicas that a fault strikes in place of their set; none for other targets."""
+    replicas = target.backends() if _acts_on_replicas(fault, target) else []
+    return [] if any(misfit(fault, each) for each in replicas) else replicas
 
-    def begin(seconds: float, cause: int | None = None) -> None:
-        checks.fault_due(target.name, has_effect=has_effect(fault, target))
-        if sim.faults.may_begin(fault_id):
-            Injection(sim, target, fault, fault_id, stream=stream, planned=seconds).begin(cause)
 
-    # A separate stream keeps the schedule independent of the number of affected requests.
-    when.schedule(sim, sim.stream(f"fault.{fault_id}.when"), f"fault.{fault_id}", begin)
-    return fault_id
+def _acts_on_replicas(fault: Fault, target: Any) -> bool:
+    return getattr(target, "kind", None) == "replica_set" and misfit(fault, target) is not None
+
+
+def _replica_sets(sim: Simulation, target: Any, fault: Fault) -> list[Any]:
+    """Return the sets among the targets whose later replicas the fault must strike too."""
+    if isinstance(target, Node):
+        target = _services_on(sim, target)
+    members = target if isinstance(target, list | tuple) else [target]
+    return [each for each in members if _acts_on_replicas(fault, each)]
+
+
+def _services_on(sim: Simulation, node: Node) -> list[Any]:
+    return [each for each in sim.components.values() if getattr(each, "node", None) == node.name]
+
+
+class _Plan:
+    """Schedules a fault on one target, and on the replicas that start later.
+
+    Later replicas share the plan's id. A rerun without the fault may start other replicas, so it
+    could not leave out plans of their own.
+    """
+
+    def __init__(self, sim: Simulation, target: Any, fault: Fault, when: When) -> None:
+        warn_if_foreign(sim, *(target.members if isinstance(target, Group) else [target]))
+        self.id = sim.faults.plan_id(fault.kind, target.name, when.label)
+        self.target = target
+        self._sim, self._fault, self._when = sim, fault, when
+        self._stream = sim.stream(f"fault.{self.id}")
+        self._later: list[tuple[Any, Any]] = []  # each replica with its set
+        sim.end_of_run.plausibility.fault_planned(fault.kind, target.name, first_chance(when))
+        # A separate stream keeps the schedule independent of the number of affected requests.
+        when.schedule(sim, sim.stream(f"fault.{self.id}.when"), f"fault.{self.id}", self._begin)
+
+    def extend_to(self, replica_set: Any, replica: Any) -> None:
+        """Strike a new replica from now on: at random times of its own, or with the target."""
+        if misfit(self._fault, replica):
+            return
+        sim = self._sim
+        if isinstance(self._when, Poisson):
+            name = f"fault.{self.id}.{replica.name}.when"
+            begin = partial(self._begin_alone, replica_set, replica)
+            self._when.schedule(sim, sim.stream(name), name, begin)
+            return
+        self._later.append((replica_set, replica))
+        for each in list(sim.faults.active.values()):
+            if each.plan == self.id and each.target is self.target:
+                self._strike_later(replica, each.began[0] + each.length - sim.now)
+
+    def _begin(self, seconds: float, cause: int | None = None) -> None:
+        sim, target, fault = self._sim, self.target, self._fault
+        sim.end_of_run.plausibility.fault_due(target.name, has_effect=has_effect(fault, target))
+        if sim.faults.may_begin(self.id):
+            later = self._later = [each for each in self._later if _is_member(*each)]
+            replicas = [replica for _, replica in later]  # handlers may start more
+            Injection(sim, target, fault, self.id, stream=self._stream, planned=seconds).begin(
+                cause
+            )
+            for replica in replicas:
+                self._strike_later(replica, seconds, cause)
+
+    def _begin_alone(
+        self, replica_set: Any, replica: Any, seconds: float, cause: int | None = None
+    ) -> None:
+        if _is_member(replica_set, replica) and self._sim.faults.may_begin(self.id):
+            self._strike_later(replica, seconds, cause)
+
+    def _strike_later(self, replica: Any, seconds: float, cause: int | None = None) -> None:
+        sim = self._sim
+        stream = sim.stream(f"fault.{self.id}.{replica.name}")
+        Injection(sim, replica, self._fault, self.id, stream=stream, planned=seconds).begin(cause)
+
+
+def _is_member(replica_set: Any, backend: Any) -> bool:
+    return any(each.backend is backend for each in replica_set.replicas)
 
 
 def _faults(given: Any) -> Iterator[Fault]:
@@ -238,8 +311,7 @@ def _targets(sim: Simulation, target: Any, fault: Fault) -> list[Any]:
             )
         return [target._split(groups)]
     if isinstance(target, Node):
-        there = [c for c in sim.components.values() if getattr(c, "node", None) == target.name]
-        found = [each for each in there if misfit(fault, each) is None]
+        found = [each for each in _services_on(sim, target) if misfit(fault, each) is None]
         if not found:
             raise ValueError(
                 f"No service on node {target.name!r} supports {fault.kind} faults. To place a "
@@ -248,7 +320,7 @@ def _targets(sim: Simulation, target: Any, fault: Fault) -> list[Any]:
             )
         return found
     if not isinstance(target, list | tuple):
-        return [_named(target)]
+        return replicas_for(fault, target) or [_named(target)]
     if not target:
         raise ValueError(
             f"Cannot inject {fault.kind}: target={target!r} is empty. Pass at least one service."
@@ -257,7 +329,7 @@ def _targets(sim: Simulation, target: Any, fault: Fault) -> list[Any]:
     if fault.collective:
         name = fault.service or "+".join(each.name for each in members)
         return [Group(name, tuple(members))]
-    return members
+    return [each for member in members for each in replicas_for(fault, member) or [member]]
 
 
 def _named(target: Any) -> Any:

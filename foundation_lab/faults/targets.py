@@ -11,7 +11,7 @@ from collections import Counter
 from typing import TYPE_CHECKING, Any
 
 from foundation_lab.errors import nearest
-from foundation_lab.faults.injection import groups_of, misfit
+from foundation_lab.faults.injection import groups_of, misfit, replicas_for
 from foundation_lab.units.formatting import first_few
 
 if TYPE_CHECKING:
@@ -47,12 +47,12 @@ def names_for(sim: Simulation, name: str, fault: Fault) -> list[str]:
             f"{first_few(map(repr, choices), _MOST_CHOICES)}."
         )
     able = [each for each in named if misfit(fault, each) is None]
-    able = able or _fixed_replicas(sim, named, fault)
+    able = able or [replica for each in named for replica in replicas_for(fault, each)]
     return [key for key, each in targets_for(sim, fault).items() if any(each is x for x in able)]
 
 
 def targets_named(sim: Simulation, name: str, fault: Fault) -> list[Any]:
-    """Return what a fault on `name` strikes: one target, the replicas of a set, or a link's sides.
+    """Return what a fault on `name` strikes: one target, such as a replica set, or a link's sides.
 
     A partition with groups strikes the network of its agents, which needs no name.
 
@@ -67,8 +67,8 @@ def targets_named(sim: Simulation, name: str, fault: Fault) -> list[Any]:
     able = [each for each in named if misfit(fault, each) is None]
     if len(able) == 1:
         return able
-    if not able and (replicas := _fixed_replicas(sim, named, fault)):
-        return replicas
+    if not able and (sets := [each for each in named if replicas_for(fault, each)]):
+        return sets
 
     choices = list(map(full_name, able) if able else targets_for(sim, fault))
     if able:
@@ -133,11 +133,3 @@ def _links(sim: Simulation, name: str) -> list[Any]:
         for ends in directions(name)
         if len(set(ends).intersection(network.addresses)) == len(ends)
     ]
-
-
-def _fixed_replicas(sim: Simulation, named: list[Any], fault: Fault) -> list[Any]:
-    """Return the replicas of a set, unless an autoscaler may add some that the fault would miss."""
-    scaled = [autoscaler.replicas for autoscaler in _of_kind(sim, "autoscaler")]
-    sets = (each for each in named if each.kind == "replica_set" and each not in scaled)
-    replicas = [backend for each in sets for backend in each.backends()]
-    return [] if any(misfit(fault, each) for each in replicas) else replicas

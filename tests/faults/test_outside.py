@@ -345,7 +345,7 @@ def test_names_of_targets(fault, struck):
     [
         (fl.Pause(service="ap-1"), "'app-1', 'app-2', 'jobs'."),
         (fl.Pause(), "'app-1', 'app-2', 'jobs'."),
-        (fl.Pause(service="app"), "only these faults: crash.* 'app-1', 'app-2', 'jobs'."),
+        (fl.Duplication(service="app"), "only these faults: crash.* 'inbox'"),
         (fl.Crash(service="jobs"), r"'jobs \(queue\)', 'jobs \(agent\)'."),
         (fl.Partition(service="jobs -> nobody"), "'inbox'"),
         (fl.CacheFlush(service="app-1"), "Nothing in the model"),

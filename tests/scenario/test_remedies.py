@@ -122,18 +122,22 @@ def test_value_in_a_hint_means_what_was_written(path: str, text: str, meant: obj
     [
         "{kind: circuit_breaker}",
         "{kind: load_balancer, hosts: [db, spare]}",
-        "{kind: replica_set, backend: {kind: backend, service_time: 1}}",
     ],
 )
-def test_refused_fault_names_a_target_that_supports_it(service: str) -> None:
+@pytest.mark.parametrize("replicas", [[], ["services.db.replicas=2"]], ids=["one", "set"])
+def test_refused_fault_names_a_target_that_supports_it(service: str, replicas: list[str]) -> None:
     call = "[payments, db]" if "breaker" in service else "[payments]"
-    system = [f"services.payments={service}", f"workloads.web.call={call}"]
+    system = [f"services.payments={service}", f"workloads.web.call={call}", *replicas]
     system.append("services.spare={kind: backend, service_time: 1}")
-    if "replica_set" in service:  # without an autoscaler, the fault affects each replica
-        system.append("services.scaler={kind: autoscaler, replicas: payments, target: 0.5}")
     fault = "faults[0]={kind: slow_down, factor: 3, start: 1, %s}"
     (problem,) = problems(*system, fault % "service: payments")
     assert small(*system, fault % problem.message.split("'")[-2]).faults
+
+
+def test_fault_may_target_an_autoscaled_set() -> None:
+    scaler = "services.scaler={kind: autoscaler, replicas: db, target: 0.5}"
+    fault = "faults[0]={kind: outage, service: db, start: 1}"
+    assert small("services.db.replicas=1", scaler, fault).faults
 
 
 def test_fault_on_a_node_needs_replicas_at_the_start() -> None:

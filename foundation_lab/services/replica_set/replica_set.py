@@ -131,6 +131,7 @@ class ReplicaSet(Service):
             self._replicas,
             self.balancer,
             make,
+            node=self.node,
             start_time=self.start_time,
             grace_period=grace_period,
             may_restart=lambda: self.up and self.restart_replicas,

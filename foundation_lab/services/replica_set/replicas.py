@@ -219,6 +219,7 @@ class Fleet:
         may_restart: Returns whether crashed replicas are restarted.
         changed: Called when a replica becomes ready or crashes, to take the next steps and emit the
             pending events.
+        on_new_backend: Functions that receive each new backend, before it gets a request.
     """
 
     sim: Simulation
@@ -227,6 +228,7 @@ class Fleet:
     balancer: LoadBalancer
     make: Callable[[str], Responder]
     _: KW_ONLY
+    node: str
     start_time: Distribution
     grace_period: float
     may_restart: Callable[[], bool]
@@ -237,6 +239,7 @@ class Fleet:
         self._outbox = self.balancer.outbox  # shared, to keep the events of both in order
         self.flush = self._outbox.flush
         self.memberships: dict[str, Membership] = {}  # also of the replicas that are stopped
+        self.on_new_backend: list[Callable[[Responder], object]] = []
 
     def note(self, event: Event) -> None:
         """Add an event, which `flush` emits at the end of the step."""
@@ -316,6 +319,8 @@ class Fleet:
             backend = replica.backend = self._make_backend(replica.name)
             self.memberships[replica.name] = Membership(self.name)
             backend.when_it_exits(partial(self._exited, replica))
+            for function in self.on_new_backend:
+                function(backend)
         elif not backend.up:
             backend.restart()
         if replica.state is not PENDING:
@@ -332,7 +337,8 @@ class Fleet:
         self.note(ready(self.name, replica.name, replica.generation, took, count))
 
     def _make_backend(self, name: str) -> Responder:
-        backend = self.make(name)
+        with self.sim.telemetry.context(node=self.node):  # not that of an autoscaler or a timer
+            backend = self.make(name)
         if backend.name != name:
             raise ValueError(
                 f"make({name!r}) returned {backend!r}, which has a different name. "
