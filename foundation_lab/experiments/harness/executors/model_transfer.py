@@ -9,6 +9,7 @@ for those variables.
 
 from __future__ import annotations
 
+import decimal
 import importlib
 import os
 import pickle
@@ -73,6 +74,7 @@ class Shipment:
         watches_inputs: Whether to report the inputs of each run.
         product: The caller's digest of foundation-lab.
         event_classes: Those of a notebook or script, pickled; a model may refer to them by name.
+        decimals: The caller's precision and rounding of `decimal`.
     """
 
     experiment: str
@@ -83,6 +85,7 @@ class Shipment:
     watches_inputs: bool
     product: str = field(default_factory=product_digest)
     event_classes: tuple[bytes, ...] = field(default_factory=lambda: tuple(_event_classes()))
+    decimals: decimal.Context = field(default_factory=decimal.getcontext)
 
     def run(self, seed: int) -> Finished | Mismatch:
         """Make a run in a worker, with the caller's values."""
@@ -102,6 +105,7 @@ class Shipment:
             except (Exception, SystemExit) as error:  # noqa: BLE001  (imports may raise anything)
                 return Mismatch(f"cannot load the model ({type(error).__name__}: {error})")
             stack.enter_context(_variables_with(values))
+            stack.enter_context(decimal.localcontext(self.decimals))
             if different := self._different(visit, values):
                 return Mismatch(f"have a different version of {_listing(different)}", different)
             with worker_warnings.collected() as warnings:

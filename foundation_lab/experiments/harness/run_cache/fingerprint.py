@@ -16,6 +16,7 @@ A change must keep two properties:
 from __future__ import annotations
 
 import copyreg
+import decimal
 import enum
 import hashlib
 import importlib
@@ -28,6 +29,7 @@ import threading
 import weakref
 from collections import deque
 from collections.abc import Iterator, MappingView
+from contextlib import suppress
 from contextvars import ContextVar
 from dataclasses import dataclass, field
 from pathlib import PurePath
@@ -72,6 +74,8 @@ _BOOKKEEPING: Final = re.compile(
     r"|__pydantic_(?!fields__|decorators__)\w+"
 )
 """Members that Python and pydantic derive from a class; they hold addresses, lines or caches."""
+
+_ADDRESS: Final = re.compile(r" at 0x[0-9a-fA-F]+")
 
 
 class VariablePath(NamedTuple):
@@ -154,7 +158,7 @@ def fingerprint(value: object, package: str | None = None) -> Fingerprint:
         package: A package that counts as the user's own, even if it is installed.
     """
     graph = _Graph(package)
-    digests = [_Hasher(graph, "the model").digest(value)]
+    digests = [_Hasher(graph, "the model").digest(value), _decimal_settings()]
     while graph.pending:
         variable, content, is_imported = graph.pending.popleft()
         hasher = _Hasher(graph, str(variable))
@@ -165,6 +169,7 @@ def fingerprint(value: object, package: str | None = None) -> Fingerprint:
     graph.found.caches = {
         home: cached_results(function, package) for home, function in graph.caches.items()
     }
+    digests += map(str.encode, graph.descriptions)
     graph.found.digest = hashlib.sha256(b"\n".join(sorted(digests))).hexdigest()
     return graph.found
 
@@ -197,6 +202,12 @@ def object_of_the_process(value: object) -> VariablePath | None:
     return None
 
 
+def _decimal_settings() -> bytes:
+    context = decimal.getcontext().copy()
+    context.clear_flags()  # they record past results
+    return repr(context).encode()
+
+
 def _state_of_path(variable: VariablePath) -> VariableDigest | None:
     """Return the state of an absolute path, as seen from its module's file.
 
@@ -219,12 +230,18 @@ def _state_of_path(variable: VariablePath) -> VariableDigest | None:
 
 
 class _Graph:
-    """The variables that have been reached, and those of them that are not hashed yet."""
+    """The variables that have been reached, and those of them that are not hashed yet.
+
+    Attributes:
+        descriptions: The docstrings and annotations, from which an agent's tools are made. Their
+            text may differ between processes, so it is no part of the states that workers compare.
+    """
 
     def __init__(self, package: str | None) -> None:
         self.found = Fingerprint()
         self.pending: deque[tuple[VariablePath, Any, bool]] = deque()
         self.caches: dict[VariablePath, Any] = {}
+        self.descriptions: set[str] = set()
         self._package = package
         self._reached: set[tuple[int, str]] = set()
         self._is_own: dict[str, bool] = {}
@@ -397,11 +414,13 @@ class _Hasher:
             return list(variable)
         if is_compiled(cls):
             return [cls.__qualname__]
+        self._describe(cls, getattr(sys.modules.get(variable.module), "__dict__", {}))
         return [*_outline(cls), _members(cls)]
 
     def _class_with_variables(self, cls: type, home: VariablePath) -> list[Any]:
         """Return the parts of a class whose members are variables, so that each can be sent."""
         self._has_code = True
+        self._describe(cls, vars(sys.modules[home.module]))
         names = sorted(_members(cls))
         for name in names:
             self._graph.reach(VariablePath(home.module, f"{home.path}.{name}"))
@@ -413,11 +432,23 @@ class _Hasher:
         if is_own:
             self._has_code = True
             self._follow(function)
+            self._describe(function, function.__globals__)
         elif self._is_of_library(function):
             return [function.__module__, function.__qualname__, function.__code__]
         closure = [_content(cell) for cell in function.__closure__ or ()]
         defaults = [function.__defaults__, function.__kwdefaults__]
         return [function.__code__, defaults, closure, vars(function)]
+
+    def _describe(self, definition: FunctionType | type, namespace: dict[str, Any]) -> None:
+        """Add a docstring and annotations, and the user's classes that the annotations name."""
+        annotations = ""
+        with suppress(NameError):  # from Python 3.14 on, they are evaluated here
+            annotations = ascii(inspect.get_annotations(definition))
+        text = f"{definition.__qualname__} {annotations} {definition.__doc__!a}"
+        self._graph.descriptions.add(_ADDRESS.sub("", text))
+        for value in map(namespace.get, re.findall(r"\w+", annotations)):
+            if isinstance(value, type) and (home := self._home(value)):
+                self._graph.reach(home)
 
     def _is_of_library(self, function: FunctionType) -> bool:
         variable = VariablePath(str(function.__module__), function.__qualname__)

@@ -175,6 +175,9 @@ class _PartHasher(_Hasher):
             if type(value) in {*_DICTS, list, set, deque}:
                 self._filled.add(id(value))
 
+    def _describe(self, definition: FunctionType | type, namespace: dict[str, Any]) -> None:
+        """Skip annotations, which may be slow to evaluate."""
+
     def _import(self, name: str) -> None:
         if name in sys.modules:
             super()._import(name)

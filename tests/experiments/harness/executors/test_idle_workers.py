@@ -73,6 +73,11 @@ def test_sweep_changes_neither_the_caller_nor_the_next_model():
     assert values(lambda seed: decimal.getcontext().prec) == [decimal.getcontext().prec] == [28]
 
 
+def test_workers_calculate_with_the_decimal_context_of_the_caller():
+    with decimal.localcontext(prec=2, rounding=decimal.ROUND_UP):
+        assert values(lambda seed: float(decimal.Decimal(1) / 3)) == [0.34]
+
+
 def test_repeated_sweep_reuses_its_worker_and_leaves_no_thread():
     threads = set(threading.enumerate())
     assert values(process_id) == values(process_id, {"size": [1]}) != [os.getpid()]

@@ -1,5 +1,6 @@
 """A fingerprint changes exactly if something that the model uses changes."""
 
+import decimal
 import os
 import subprocess
 import sys
@@ -48,6 +49,12 @@ def of_cell(text):
 def test_fingerprint_changes_with_everything_that_a_function_reads():
     assert of_cell(CELL) == of_cell("# moved\nother = 1\n" + CELL)
     assert len({of_cell(CELL.replace(str(number), "9")) for number in range(100, 112)}) == 12
+
+
+def test_fingerprint_changes_with_the_precision_of_decimals():
+    before = of_cell(CELL)
+    with decimal.localcontext(prec=5):
+        assert of_cell(CELL) != before
 
 
 # Each defines `X`, which the model reads; `N` stands for the number that is edited.
@@ -99,6 +106,11 @@ EDITS = {
     "generator of numbers": "import random\nX = random.Random(N)",
     "distribution": "import foundation_lab\nX = foundation_lab.exponential(N)",
     "type of a number": "X = [(1, 1.0)[N - 1]]",
+    "docstring of a class": "class X:\n    'Answer in N words.'",
+    "assigned docstring": "def X(): pass\nX.__doc__ = 'Answer in N words.'",
+    "annotation of a function": "import typing\ndef X(size: typing.Literal[N]): pass",
+    "annotation of a class": "import typing\nclass X:\n    size: typing.Literal[N]",
+    "class in an annotation": "class Order:\n    size = N\ndef X(orders: 'list[Order]'): pass",
     "huge number": "X = N * 10 ** 5000",
 }
 
@@ -153,7 +165,10 @@ def test_modules_of_the_user_count_wherever_they_are_imported(module, body):
 
 
 def test_relative_import_inside_a_function_is_followed():
-    names = {"__name__": "tests.experiments.cell", "__package__": "tests.experiments"}
+    names = {
+        "__name__": "tests.experiments.harness.cell",
+        "__package__": "tests.experiments.harness",
+    }
     exec("def model():\n    from . import models", names)
     assert (
         VariablePath("tests.experiments.harness.models", "SHOP")
