@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Final
 from msgspec.structs import replace
 
 from foundation_lab.simulation.kernel.instant_hooks import nothing_left
-from foundation_lab.telemetry.application import EMITTING
+from foundation_lab.telemetry.application import EMITTING, receiver
 from foundation_lab.testing.clocks import thread_origins
 from foundation_lab.testing.clocks.real_work import current_task, follows, gevent_hub
 from foundation_lab.testing.past_events import now_in_test
@@ -28,6 +28,7 @@ from foundation_lab.virtual_runtime.patching.originals import CLOCKS, running_th
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
+    from foundation_lab.recording.recording import Recording
     from foundation_lab.simulation.engine import Simulation
     from foundation_lab.telemetry.record import Record
 
@@ -150,6 +151,21 @@ def real_time_of(sim: Simulation) -> RealTime:
     if not isinstance(known, RealTime):
         known = sim.telemetry.catch_up = RealTime(sim)
     return known
+
+
+def time_not_recorded(recording: Recording) -> dict[int, float]:
+    """Return the real seconds since the first event, for those that the clock did not time.
+
+    They are keyed by sequence number. There are none unless the recording is that of the running
+    test, and nothing was simulated.
+    """
+    clock = getattr(receiver(), "catch_up", None)
+    if not (isinstance(clock, RealTime) and clock.is_in_charge):
+        return {}
+    if (recording.facts.name, recording.facts.seed) != (clock._sim.name, clock._sim.seed):
+        return {}
+    first = min(clock.unstamped.values(), default=0.0)
+    return {sequence: instant - first for sequence, instant in clock.unstamped.items()}
 
 
 class Stopwatch:

@@ -18,7 +18,11 @@ from foundation_lab.testing.enum_trial import EnumTrial
 from foundation_lab.testing.expecting.history import sequence_at
 from foundation_lab.testing.expecting.pending import attempt
 from foundation_lab.testing.past_events import past_records, timed_in_test
-from foundation_lab.testing.vacuity.activity import ListeningTime, unstarted_calls
+from foundation_lab.testing.vacuity.activity import (
+    ListeningTime,
+    unstarted_calls,
+    warn_of_untimed_span,
+)
 from foundation_lab.testing.vacuity.guard import warn_if_vacuous
 from foundation_lab.testing.vacuity.subject import CheckedRun
 from foundation_lab.testing.vacuity.vacuous import warn_of
@@ -254,6 +258,7 @@ class Listener:
         if self._broken is not None:
             return
         try:
+            warn_of_untimed_span(self._sim, self._wanted, record)
             matches = len(self.records)
             self._see(record)
             if len(self.records) > matches and (thread := stray_thread()):

@@ -9,13 +9,20 @@ from contextlib import ExitStack
 from functools import partial
 from typing import TYPE_CHECKING, Any, Self
 
+from msgspec.structs import replace
+
 from foundation_lab.errors import DoubtfulRuntimeWarning, UnknownName, warn
 from foundation_lab.recording.replay import records
 from foundation_lab.telemetry.application import EMITTING, receiver, receiving
 from foundation_lab.telemetry.pattern import StoredName, class_of_table
 from foundation_lab.testing.audit_notes import note_open_end
 from foundation_lab.testing.clocks.missed_events import Doubt
-from foundation_lab.testing.clocks.real_time import LATE_IN_REAL_TIME, Stopwatch, real_time_of
+from foundation_lab.testing.clocks.real_time import (
+    LATE_IN_REAL_TIME,
+    Stopwatch,
+    real_time_of,
+    time_not_recorded,
+)
 from foundation_lab.testing.enum_trial import EnumTrial
 from foundation_lab.testing.expecting.expected_event import Wanted, may_be_own
 from foundation_lab.testing.expecting.failure_message import compose, describe_simulation
@@ -30,6 +37,7 @@ from foundation_lab.testing.past_events import now_in_test, timed_in_test
 from foundation_lab.testing.vacuity.activity import (
     ListeningTime,
     warn_of_stopped_threads,
+    warn_of_untimed_span,
     why_too_early,
 )
 from foundation_lab.testing.vacuity.dead_work import question_absence
@@ -398,8 +406,9 @@ class Monitor:
         record = timed_in_test(self._sim, record)
         if self._stopwatch is not None:
             self._stopwatch.note(record)
-        for machine in self._machines:
+        for one, machine in zip(self._properties, self._machines, strict=True):
             try:
+                warn_of_untimed_span(self._sim, one.wanted, record)
                 machine.take(record)
             except Exception as error:  # noqa: BLE001  (the emitter is not to blame)
                 self._broken = error
@@ -495,12 +504,18 @@ def judge(
         EnumTrial(one.wanted, subject.object_fields, getattr(given, "is_broken", None))
         for one, given in zip(checked, properties, strict=True)
     ]
+    # As in a monitor, the time limits of an application that runs in real time are real.
+    has_time_limit = any(0 < machine.time_limit < math.inf for machine in machines)
+    delays = time_not_recorded(recording) if has_time_limit else {}
+    skipped = max(delays.values(), default=0.0)
     for record in records(recording, names):
+        delay = delays.get(record.sequence, skipped)
+        timed = replace(record, time=record.time + delay) if delay else record
         for machine, trial in zip(machines, trials, strict=True):
-            machine.take(trial.restored(record))
+            machine.take(trial.restored(timed))
     facts = recording.facts
     about = [f"seed {facts.seed}, {facts.name!r}, recorded until t={facts.until:.9g}"]
-    verdicts = [machine.verdict(facts.until) for machine in machines]
+    verdicts = [machine.verdict(facts.until + skipped) for machine in machines]
     is_gathered = gather(verdicts)
     idle = why_too_early(recording)
     for one, machine, trial, verdict in zip(checked, machines, trials, verdicts, strict=True):

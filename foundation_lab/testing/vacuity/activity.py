@@ -18,7 +18,7 @@ from foundation_lab.simulation.kernel.run_loop import USES
 from foundation_lab.testing.clocks import queued_jobs, stopped_threads
 from foundation_lab.testing.clocks.application import Application
 from foundation_lab.testing.clocks.missed_events import Certainty, Doubt
-from foundation_lab.testing.clocks.real_time import real_time_of
+from foundation_lab.testing.clocks.real_time import RealTime, real_time_of
 from foundation_lab.testing.clocks.run_until import is_of_a_suite
 from foundation_lab.testing.vacuity.subject import INTRODUCTIONS
 from foundation_lab.testing.vacuity.vacuous import warn_of
@@ -27,6 +27,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence
 
     from foundation_lab.recording.recording import Recording
+    from foundation_lab.telemetry.record import Record
     from foundation_lab.testing.expecting.expected_event import Wanted
 
 DEPTH: Final = 5
@@ -134,6 +135,27 @@ def warn_of_stopped_threads(
     is_simulated = not isinstance(run, Simulation) or bool(run.components)
     if found := stopped_threads.doubt(wanted, is_simulated=is_simulated):
         warn_of(found, f"{check} may have missed events")
+
+
+def warn_of_untimed_span(sim: Simulation, wanted: Iterable[Wanted], record: Record) -> None:
+    """Warn if a check limits the duration of a span that ran while the clock awaited a model."""
+    clock = sim.telemetry.catch_up
+    if not isinstance(clock, RealTime) or record.sequence not in clock.unstamped:
+        return
+    if clock.is_repeated or record.get("duration") != 0 or record.get("span_id") is None:
+        return
+    for each in wanted:
+        accepts = each.conditions.get("duration") if each.matches_name(record.name) else None
+        if (
+            callable(accepts)
+            and not isinstance(accepts, type)
+            and accepts(0.0) != accepts(86_400.0)
+        ):
+            reason = (
+                "it ran outside virtual time, so its duration is always 0. Use the 'virtual_time' "
+                "fixture, or request the check as a fixture without 'sim' to measure real time."
+            )
+            warn_of(Doubt(reason, Certainty.CERTAIN), f"{each} cannot time its span")
 
 
 def why_too_early(recording: Recording) -> str | None:

@@ -79,6 +79,54 @@ def test_time_limits_are_judged_in_real_time(any_sim, order, wall, place, *, che
 
 
 @pytest.mark.parametrize("place", PLACES)
+@pytest.mark.parametrize("margin", [-0.01, 0.01])
+def test_judge_agrees_with_a_monitor_in_real_time(sim, order, wall, place, margin):
+    wall.sleep(60)
+    place(order)
+    with outcome(margin > 0):
+        testing.judge(sim.recording, leads_to(*STEPS, within=0.5 + margin)).check()
+
+
+def is_quick(seconds):
+    return seconds < 0.1
+
+
+@pytest.fixture
+def slow_span(wall):
+    def slow_span():
+        with telemetry.span("shop.order"):
+            wall.sleep(0.3)
+
+    return slow_span
+
+
+@pytest.mark.parametrize(
+    "check",
+    [
+        lambda sim: testing.assert_event(sim, "shop.order.stop", duration=is_quick),
+        lambda sim: testing.refute_event(sim, "shop.order.stop", duration=lambda d: d > 0.1),
+        lambda sim: testing.monitor(
+            sim, testing.never("shop.order.stop", duration=lambda d: d > 0)
+        ),
+    ],
+    ids=["assert", "refute", "monitor"],
+)
+def test_limit_on_a_span_that_the_clock_does_not_time_is_vacuous(sim, slow_span, check):
+    with pytest.warns(VacuousWait, match="duration"), check(sim):
+        slow_span()
+
+
+def test_any_duration_of_such_a_span_is_accepted(sim, slow_span):
+    for matcher in (float, 0, lambda seconds: seconds >= 0):
+        testing.assert_event(sim, "shop.order.stop", duration=matcher, block=slow_span)
+
+
+def test_span_is_timed_without_sim(assert_event, slow_span):
+    with pytest.raises(AssertionError):
+        assert_event("shop.order.stop", duration=is_quick, block=slow_span)
+
+
+@pytest.mark.parametrize("place", PLACES)
 def test_deadline_expires_without_a_later_event(any_sim, order, wall, place):
     place(order)
     with pytest.raises(AssertionError), testing.monitor(any_sim, leads_to(*STEPS, within=1)):  # noqa: PT012  (one block)
