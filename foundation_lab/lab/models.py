@@ -134,6 +134,11 @@ def record(
         thread that emitted the event. It may log, and the events that it emits are recorded once it
         has returned.
 
+        **Threads.** A handler blocks all emitting threads, so it must not take your application's
+        locks. The block records every thread but those of another block. It also adds SimPy events
+        to the runs of threads that it starts, which changes their digests, so start a dashboard's
+        server thread before entering it.
+
         **Signals.** With `out`, SIGTERM saves the events and then takes effect as usual. A handler
         from before the block runs after a checkpoint. One that is installed inside the block must
         exit the block or call the previous handler, as uvicorn's does. Outside the main thread, the

@@ -178,9 +178,10 @@ def sweep(
         names them.
 
         **SimPy.** A declared entity has metrics such as ``visit.p95`` and ``visit.success``. A
-        process function has ``patient.exceptions``, ``patient.timer_wins`` and, if `metrics` names
-        them, lifetimes such as ``patient.p95``. Those that start in the warm-up are left out. A
-        model that sets its own random seed is refused, unless there is only one seed.
+        process function has ``patient.exceptions``, ``patient.timer_wins`` (its waits that a
+        timeout ended before another event) and, if `metrics` names them, lifetimes such as
+        ``patient.p95``. Those that start in the warm-up are left out. A model that sets its own
+        random seed is refused, unless there is only one seed.
 
         **Journeys.** They make a scenario keep events, so its digests change and runs that were
         saved without them are redone.

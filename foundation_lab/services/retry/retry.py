@@ -37,7 +37,7 @@ UNWANTED_RESULT: Final = "UnwantedResult"
 
 
 class Retry(CountingService):
-    """A retry policy that repeats failed calls with backoff and jitter.
+    """A retry policy that repeats failed calls after a backoff, with optional jitter.
 
     Wrap a call in `call` to retry it. By default, the policy makes up to three attempts and retries
     every simulated failure. When it gives up, it raises the last error unchanged, without a wrapper

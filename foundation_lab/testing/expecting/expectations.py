@@ -142,6 +142,21 @@ def refute_event(
         >>> db = Backend(sim, "db", service_time=2.0)
         >>> with refute_event(sim, Backend.Served, within=1.5):
         ...     process = sim.process(db.request())
+
+    Notes:
+        **Real time.** With the default `within`, or one beyond the limit, the wait ends as soon as
+        all workers wait without a timeout for a queue, an event or a pool's next job. A `within` of
+        at most 2 s is waited out even if nothing is seen to run, except in virtual time or when the
+        plugin reruns a `sim` test. In a rerun, the clock advances only while an assertion waits.
+
+        **Older threads.** A busy thread that is older than the test and its fixtures gets only a
+        warning, unless it was idle when the check began, or is a pool's worker that was idle when
+        the test began. A rerun never waits for it. To silence the warning for an unrelated thread,
+        use a filter such as ``ignore:.*thread 'heartbeat' still runs``.
+
+        **Beside work in virtual time,** the assertion never waits out `within` in real time. It
+        ignores older real threads, unless they belong to a pool, a requested fixture, or code that
+        emits events or uses a queue.
     """
     sought = wanted_event(name, wanted, where, sim, keywords=fields)
     return Refutation(sim, "refute_event", [sought], within, since=since, block=block).called()
