@@ -202,7 +202,7 @@ def _failures(runs: ShownRuns) -> str:
     return text
 
 
-def _no_failures(runs: ShownRuns, tallies: Sequence[facts.Tally]) -> str:
+def _no_failures(runs: ShownRuns, tallies: Sequence[facts.BadWork]) -> str:
     """Name the work that did not fail, since a call may well have, if its caller handled that."""
     streams = (stream for run in runs.every for stream in facts.streams_in(run))
     if not (tallies and all(one.label.has_outcomes for one in streams)):
