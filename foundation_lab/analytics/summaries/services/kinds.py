@@ -18,7 +18,7 @@ _FOUND: Final = {
     each.table: each
     for module in (hosts, limits, wrappers)
     for each in vars(module).values()
-    if isinstance(each, type) and ServiceSummary in each.__bases__
+    if isinstance(each, type) and issubclass(each, ServiceSummary) and each is not ServiceSummary
 }
 
 SERVICE_KINDS: Final[dict[str, type[ServiceSummary]]] = {
