@@ -1,4 +1,4 @@
-"""Tracks the application under test, whether it runs in virtual or in real time.
+"""Decides which clock a check waits on: virtual time, or the real time of an application.
 
 - `run_until`: runs the simulation that is being watched.
 - `application`: decides whether a check must also wait on another clock.
