@@ -32,8 +32,8 @@ SIMULATED_PART_TESTS = tests/test_argument_forms.py tests/test_event_coverage.py
 ACTIONLINT = $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/foundation_lab/actionlint
 
 .DEFAULT_GOAL := help
-.PHONY: help setup core run check static format format-check lint types pyright contracts sleeps test test-special \
-        test-manual test-light test-downloads test-newer test-internals test-windows test-windows-short workflows \
+.PHONY: help setup core run check static format format-check lint kernel-access types pyright contracts sleeps test \
+        test-special test-manual test-light test-downloads test-newer test-internals test-windows test-windows-short workflows \
         release-check test-trials floors-all search verdicts coverage floors latest bench docs manual outputs approve gallery \
         check-service check-analysis check-protocol notebooks notebook-pages schema constraints clean
 
@@ -72,7 +72,7 @@ check-analysis: manual  ## the same for an analysis: make check-analysis NAME=pe
 check-protocol: schema manual  ## the same for a protocol: make check-protocol NAME=auction
 	$(call PART_PYTEST,agents) $(SIMULATED_PART_TESTS) tests/reporting/findings/test_failed_sessions.py
 
-static: format-check lint types pyright contracts sleeps  ## the checks that run no code
+static: format-check lint kernel-access types pyright contracts sleeps  ## the checks that run no code
 
 format:  ## lay the code out, and fix what lint can fix
 	$(BIN)ruff format
@@ -83,6 +83,9 @@ format-check:
 
 lint:  ## ruff, with nearly all rules
 	$(BIN)ruff check
+
+kernel-access:  ## only the kernel and its listed hot paths use its private attributes
+	$(BIN)python -m tests.kernel_access
 
 types:  ## mypy --strict over the package
 	$(BIN)mypy

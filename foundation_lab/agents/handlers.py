@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
+from foundation_lab.simulation.kernel import lowlevel
+
 if TYPE_CHECKING:
     from foundation_lab.agents.agent import Agent
 
@@ -15,7 +17,7 @@ def is_handler_running(agent: Agent) -> bool:
         return False
     running = agent.sim.active_process
     # A coroutine's handler is a task, which waits through a process of its own.
-    task = getattr(getattr(process._target, "future", None), "emitter", None)
+    task = getattr(getattr(lowlevel.awaited_by(process), "future", None), "emitter", None)
     return running is process or (task is not None and getattr(running, "caller", None) is task)
 
 

@@ -14,6 +14,7 @@ from foundation_lab.agents.network.participant import give
 from foundation_lab.distributions.distribution import as_distribution
 from foundation_lab.errors import UnknownName
 from foundation_lab.simulation.calls.invocation import error_name, invoke
+from foundation_lab.simulation.kernel import lowlevel
 from foundation_lab.simulation.kernel.waiting import DescribedWait
 from foundation_lab.telemetry import events
 from foundation_lab.units.quantities import Seconds, converts_arguments
@@ -54,7 +55,8 @@ class Signal(msgspec.Struct):
         if self._processed is not None:
             return self._processed
         past = DescribedWait(self._sim, f"signal {self.signal_id}")
-        past._value, past.callbacks = self, None
+        lowlevel.mark_triggered(past, self)
+        lowlevel.mark_done(past)
         return past
 
     def _drop_event(self, _event: DescribedWait) -> None:

@@ -55,7 +55,7 @@ class Watchable(Protocol):
     """The part of a simulation that `watch` needs."""
 
     sent: tuple[SentNotification, ...]
-    _ending: Any
+    end_of_run: Any
 
     @property
     def telemetry(self) -> Telemetry:

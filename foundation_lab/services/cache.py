@@ -191,7 +191,7 @@ class Cache(Service):
                 return entry.answer()
             self._evict(key, "expired")
         sim = self.sim
-        process = sim._active_proc
+        process = sim.active_process
         if process.__class__ is not Process:
             process = sim.running_process(f"a load of cache {self.name!r}")
         loads = self._loads.get(key)

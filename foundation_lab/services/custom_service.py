@@ -188,13 +188,13 @@ class CustomService(Service):
         jobs, sim, log = self.__jobs, self.sim, self.__log
         if type(at_least) is not int or at_least < 1:
             at_least = whole("at_least", at_least)
-        end = math.inf if timeout is None else sim._now + length("timeout", timeout, zero=True)
-        while len(jobs.open) < at_least and not reached(end, sim._now):
+        end = math.inf if timeout is None else sim.now + length("timeout", timeout, zero=True)
+        while len(jobs.open) < at_least and not reached(end, sim.now):
             if not log.is_undeclared:
                 log.looked(None)
             yield from jobs.wait_for_change(end)
         if not log.is_undeclared:
-            log.looked(sim._now)
+            log.looked(sim.now)
         return jobs.listed()
 
     def work(  # noqa: C901, PLR0912  (not split: each further call would cost 2 % of a job)
@@ -257,7 +257,7 @@ class CustomService(Service):
                 for job in jobs:
                     self.__jobs.checked(job)
         elif not log.is_undeclared:
-            process = self.sim._active_proc
+            process = self.sim.active_process
             if process is self.__main or process not in self._call_guard.open:
                 turn = self.__begin_without_jobs(process)
         try:
@@ -268,7 +268,7 @@ class CustomService(Service):
             yield from self.__jobs.wait_for_change(end)
         finally:
             if turn is not None:
-                turn.end = self.sim._now
+                turn.end = self.sim.now
                 if turn.ceiling is not None:
                     turn.ceiling.end(turn.end)
         return 0.0 if reached(end, self.sim.now) else (end - self.sim.now) / slowdown

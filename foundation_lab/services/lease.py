@@ -10,6 +10,7 @@ import msgspec
 from simpy.events import URGENT
 
 from foundation_lab.simulation.component import Owner, new_owner_of
+from foundation_lab.simulation.kernel import lowlevel
 from foundation_lab.simulation.kernel.events import Event
 from foundation_lab.simulation.kernel.process import Process
 from foundation_lab.simulation.kernel.withdrawal import withdraw
@@ -114,7 +115,6 @@ def evict(owner: Owner, error: Exception, still_holds: Callable[[], bool]) -> No
     if not isinstance(owner, Process):
         return
     signal = Event(owner.env)
-    signal._ok = True
-    signal._value = None
+    lowlevel.mark_triggered(signal)
     signal.callbacks.append(lambda _event: owner.deliver(error, still_holds))
     owner.env.schedule(signal, URGENT)

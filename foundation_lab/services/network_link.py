@@ -112,7 +112,7 @@ class NetworkLink(CountingService):
             ConnectionReset: A fault broke the connection.
             ServiceDown: The link is down. Calls already in progress continue.
         """
-        _arrived = self.sim._now
+        _arrived = self.sim.now
         with self.ending_with(events.network_link.Finished):
             self._emit(events.network_link.Started(self.name))
             self.require_up()

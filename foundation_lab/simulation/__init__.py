@@ -3,7 +3,7 @@
 Start with `engine` and `environment`. Users work with a `Simulation`, which extends `Environment`
 with telemetry, a recording, components and coroutines.
 
-- `kernel`: the event queue, the run loop, processes and timers.
+- `kernel`: the event queue, the run loop, processes and timers; `lowlevel` is its interface.
 - `resources`: the resources and slots that processes wait for.
 - `calls`: how a service calls the function that it was given.
 - `randomness`: the seeded random streams.
@@ -14,7 +14,6 @@ with telemetry, a recording, components and coroutines.
 - `run_to_end`: runs a simulation to its end.
 - `checks`: looks for mistakes in the model, during and after the run.
 - `drain`: continues it to see how its open work ends; `open_work` and `active_requests` find that.
-- `kill_owned`: ends all code of one owner, such as a crashed agent.
 
 Public names are listed in `__init__.pyi` and loaded on first use, so importing one module of the
 engine does not import the others.

@@ -6,6 +6,7 @@ import sys
 from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
+from foundation_lab.simulation.kernel import lowlevel
 from foundation_lab.simulation.kernel.instant_hooks import InstantEndHook, only_hooks_left
 from foundation_lab.telemetry.application.listeners import Listener
 from foundation_lab.units.instants import passed, tick_number, window_number
@@ -85,7 +86,7 @@ class RunObservers:
         """Move the clock of a simulation that has nothing scheduled, and take the due samples."""
         if self._ticks is not None:
             self._ticks.call_until(time)
-        self._sim._now = time
+        lowlevel.set_clock(self._sim, time)
 
     def _start(
         self, every: float, keep_for: float | None, keep_samples: int | None
@@ -137,12 +138,12 @@ class Ticks(InstantEndHook):
         self.cancel()
         while passed(self._next * self._every, time):
             tick, self._next = self._next, self._next + 1
-            self._sim._now = max(self._sim.now, tick * self._every)
+            lowlevel.set_clock(self._sim, max(self._sim.now, tick * self._every))
             self._call(tick)
 
     def _run(self, before: float) -> None:
         if only_hooks_left(self._sim):
-            self._sim._now = before  # the run has ended before this tick
+            lowlevel.set_clock(self._sim, before)  # the run has ended before this tick
             return
         tick = self._next
         self._next += 1

@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol, TypeAlias
 
 from simpy.events import Condition
 
+from foundation_lab.simulation.kernel import lowlevel
 from foundation_lab.simulation.kernel.process import Process
 
 _FEW_FAULTS: Final = 20
@@ -208,7 +209,7 @@ def _receiver(process: Process) -> Owner | None:
     sim = process.env
     loop = sim.coroutines.loop
     tasks = [] if loop is None else loop.pending_tasks()
-    waits = {other: other._target for other in sim.living()}
+    waits = {other: lowlevel.awaited_by(other) for other in sim.living()}
     waits |= {
         task.emitter: getattr(task._fut_waiter, "event", None)
         for task in tasks

@@ -29,6 +29,7 @@ import simpy
 from foundation_lab._interface import loop_class
 from foundation_lab.errors import TaskFailed
 from foundation_lab.simulation.calls.delegated_call import DelegatedCall
+from foundation_lab.simulation.kernel import lowlevel
 from foundation_lab.simulation.kernel.process import ABANDONED
 from foundation_lab.simulation.kernel.waiting import Ongoing
 
@@ -158,7 +159,7 @@ class Coroutines:
         sim = self._sim
         _require_loop_of(sim)
         loop = sim.event_loop()
-        emitter: Any = sim._active_proc
+        emitter: Any = sim.active_process
         words = getattr(emitter, "name", None) if name is None else name
         work = generator.wait() if isinstance(generator, Ongoing) else generator
         delegated = DelegatedCall(work, copy_context().run)
@@ -189,7 +190,10 @@ class Coroutines:
 
     def blocked_tasks(self) -> list[Blocked]:
         """Return what each task waits for, including tasks in threads."""
-        threads = (getattr(process._target, "loop", None) for process in self._sim._living)
+        threads = (
+            getattr(lowlevel.awaited_by(process), "loop", None)
+            for process in lowlevel.live_processes(self._sim)
+        )
         loops = [loop for loop in dict.fromkeys([self.loop, *threads]) if loop is not None]
         return [blocked for loop in loops for blocked in loop.blocked_tasks()]
 

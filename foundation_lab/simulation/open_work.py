@@ -17,6 +17,7 @@ from collections import defaultdict
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias, TypeVar
 
+from foundation_lab.simulation.kernel import lowlevel
 from foundation_lab.simulation.kernel.process import ABANDONED, Process
 from foundation_lab.telemetry.events import request
 
@@ -68,7 +69,7 @@ def stating_call(*starts: str) -> Callable[[_Function], _Function]:
 
 def items_of(process: Any) -> Iterator[OpenItem]:
     """Yield the work that a process is inside, the outermost first."""
-    generator: Any = getattr(process, "_generator", None)
+    generator = lowlevel.generator_of(process)
     while getattr(generator, "gi_suspended", False):
         if (read := _READERS.get(generator.gi_code)) and (
             item := read(generator.gi_frame.f_locals)

@@ -19,7 +19,8 @@ from typing import Any, Final
 
 from foundation_lab._shell_hints.shell import quoted
 from foundation_lab.simulation.engine import Simulation
-from foundation_lab.simulation.kernel.process import MainProgramError, Process
+from foundation_lab.simulation.kernel import lowlevel
+from foundation_lab.simulation.kernel.process import MainProgramError
 from foundation_lab.testing.clocks.run_until import blocker_of
 from foundation_lab.testing.clocks.timer_thread import TimerThread
 from foundation_lab.testing.clocks.wall_clock import (
@@ -252,10 +253,7 @@ class Watchdog:
                     f"the thread {name!r} is in a real blocking call, which blocks all other "
                     "threads"
                 )
-            for place in (*self.sim._urgent, *self.sim._ready):
-                process: Any = (
-                    place if place.__class__ is Process else getattr(place, "_waiter", None)
-                )
+            for process in filter(None, map(lowlevel.process_of, lowlevel.due_entries(self.sim))):
                 if blocker_of(process) is not None and process.is_alive:
                     return (
                         "the main program is in a real blocking call, while the thread "
@@ -298,10 +296,7 @@ class Watchdog:
         if _is_interruptible(frame) or part.interrupts % (SPARED + 1) == 0:
             self._end(part)
         elif part.interrupts == 1 and self.sim is not None:
-            step: Any = self.sim.event()
-            step._value = None
-            step._waiter = lambda _event: self._end(part)
-            self.sim._urgent.appendleft(step)
+            lowlevel.interject(self.sim, lambda _event: self._end(part))
 
     def _end(self, part: _Part) -> None:
         if part is self._part:

@@ -24,6 +24,7 @@ THE_QUEUE = {
     "virtual_runtime/asyncio_loop/loop.py",
     "virtual_runtime/clocks/readings.py",
     "virtual_runtime/asyncio_loop/standalone.py",
+    "simulation/kernel/lowlevel.py",
     "simulation/kernel/run_loop.py",
     "simulation/environment.py",
 }

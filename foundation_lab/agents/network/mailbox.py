@@ -13,9 +13,9 @@ from foundation_lab.errors import TimedOut
 from foundation_lab.simulation.arguments import length
 from foundation_lab.simulation.calls.invocation import error_name
 from foundation_lab.simulation.kernel.events import Event
+from foundation_lab.simulation.kernel.kill_owned import terminate
 from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.simulation.kernel.waiting import DescribedWait, trigger
-from foundation_lab.simulation.kill_owned import terminate
 from foundation_lab.telemetry import events
 from foundation_lab.units.quantities import Seconds
 

@@ -573,7 +573,7 @@ class ConnectionManager(Service):
         if self.impairments.active:
             yield from self._apply_faults()
         sim, connections = self.sim, self._connections
-        owner = sim._active_proc
+        owner = sim.active_process
         if owner.__class__ is not Process:
             owner = sim.running_process(f"a checkout from pool {self.name!r}")
         if not self.up or connections.draining:

@@ -64,7 +64,7 @@ def guarded(name: str, method: Method) -> Method:
         work = partial(method, self, *args, **kwargs)
         calls = self._call_guard
         if calls is not None:
-            process = calls.sim._active_proc
+            process = calls.sim.active_process
             if process.__class__ is Process and process not in calls.open:
                 return (yield from calls.serve(process, name, work, checks_up))
         return (yield from invoke(work))  # the process is already inside the service

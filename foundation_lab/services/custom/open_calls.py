@@ -16,6 +16,7 @@ from foundation_lab.errors import BackendError, ServiceDown
 from foundation_lab.faults import Crash, Fault, Impairments, Outage
 from foundation_lab.faults.fault import Injection
 from foundation_lab.simulation.calls.invocation import error_name, ignore_failure, waiting_for
+from foundation_lab.simulation.kernel import lowlevel
 from foundation_lab.simulation.kernel.process import Process
 from foundation_lab.simulation.kernel.service_calls import entrance
 from foundation_lab.simulation.kernel.timer import Timer
@@ -120,7 +121,7 @@ class OpenCalls:
             ServiceDown: The service is down, or went down.
         """
         sim, service, impairments = self.sim, self._service, self.impairments
-        began = sim._now
+        began = sim.now
         try:
             if self._records:
                 self._starts(service.name, operation)
@@ -157,12 +158,12 @@ class OpenCalls:
         except BaseException as raised:
             if self._records:
                 outcome, error = sim.outcome_of(raised), error_name(raised)
-                self._finishes(service.name, operation, outcome, error, sim._now - began)
+                self._finishes(service.name, operation, outcome, error, sim.now - began)
             if isinstance(raised, Exception):
                 sim.failure_origins.note(service, raised, wraps=operation == "call")
             raise
         if self._records:
-            self._finishes(service.name, operation, "ok", None, sim._now - began)
+            self._finishes(service.name, operation, "ok", None, sim.now - began)
         return result
 
     def failure(self, error: BaseException | None) -> Exception | None:
@@ -219,7 +220,7 @@ class OpenCalls:
         process.take_result()
         if self.open.get(process) is not call:
             return
-        awaited = process._target
+        awaited = lowlevel.awaited_by(process)
         process.deliver(dropped)
         if isinstance(awaited, simpy.Event) and _is_abandoned(awaited):
             # It must neither take an item nor end the run by failing.

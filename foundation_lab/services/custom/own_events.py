@@ -10,6 +10,7 @@ from simpy.resources.container import ContainerGet
 from simpy.resources.store import StoreGet
 
 from foundation_lab.services.custom.stacks import is_user_code, services_in
+from foundation_lab.simulation.kernel import lowlevel
 from foundation_lab.simulation.kernel.events import Event
 from foundation_lab.simulation.kernel.frames import frames_of
 from foundation_lab.simulation.kernel.process import Process
@@ -23,7 +24,7 @@ _PLAIN_EVENTS: Final = (Event, simpy.Event)
 
 def is_in_own_queue(caller: Process, service: object) -> bool:
     """Return whether the code of a service makes a caller wait for a plain event or `Slots`."""
-    target = caller._target
+    target = lowlevel.awaited_by(caller)
     awaited = target._events if isinstance(target, Condition) else [target]
     if not any(type(each) in _PLAIN_EVENTS or isinstance(each, Waiter) for each in awaited):
         return False
@@ -39,14 +40,14 @@ def may_wait_for(caller: Process, worker: Process) -> bool:
     That is a plain event or a get. It is not a delay, a resource, a built-in service, or the end of
     the worker, which then merely runs a step of the call.
     """
-    awaited, seen = [caller._target], set()
+    awaited, seen = [lowlevel.awaited_by(caller)], set()
     while awaited:
         event = awaited.pop()
         if event is worker or id(event) in seen:
             continue
         seen.add(id(event))
         if isinstance(event, Process):
-            awaited.append(event._target)
+            awaited.append(lowlevel.awaited_by(event))
         elif isinstance(event, Condition):
             awaited += event._events
         elif isinstance(event, FutureEnd):

@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING, Any
 import msgspec
 
 from foundation_lab.services.custom.stacks import is_user_code, services_in
+from foundation_lab.simulation.kernel import lowlevel
 from foundation_lab.simulation.kernel.frames import frames_of
 from foundation_lab.units.instants import passed
 
@@ -60,11 +61,11 @@ class Worker:
 
     def __init__(self, sim: Simulation, process: Any) -> None:
         self._sim, self._keeps_periods = sim, sim.keep == "events"
-        self._since = sim._now
+        self._since = sim.now
         self.process, self.emitter = process, sim.telemetry.running
         self.crew: Crew | None = None
         self.has_served = False
-        self.turn = WorkTurn(self, sim._now)
+        self.turn = WorkTurn(self, sim.now)
         self.periods, self.seconds = array("d"), 0.0
 
     @property
@@ -75,7 +76,7 @@ class Worker:
     @property
     def function(self) -> object:
         """The code that the process runs."""
-        return getattr(getattr(self.process, "_generator", None), "gi_code", None)
+        return getattr(lowlevel.generator_of(self.process), "gi_code", None)
 
     def begin_period(self, now: float) -> None:
         """End the current busy period with the last turn, and begin another."""
@@ -91,7 +92,7 @@ class Worker:
     def include(self, other: Worker, *, is_still_busy: bool = False) -> None:
         """Add all busy time of another worker to the earlier periods."""
         end = math.inf if is_still_busy else other.turn.end
-        self.seconds += other.seconds + min(end, self._sim._now) - other._since
+        self.seconds += other.seconds + min(end, self._sim.now) - other._since
         if self._keeps_periods:
             self.periods += other.periods
             self.periods.fromlist([other._since, end])

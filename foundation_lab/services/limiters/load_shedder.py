@@ -216,7 +216,7 @@ class LoadShedder(SlotService):
         except BaseException as error:
             waited = sim.now - arrival
             reason = None
-            if isinstance(error, LoadShed) and not waiter._ok:
+            if isinstance(error, LoadShed) and waiter.has_failed:
                 reason = error.reason
             elif isinstance(error, ServiceDown) and (
                 not self.up or self.restart_count != incarnation

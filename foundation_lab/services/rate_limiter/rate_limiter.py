@@ -173,7 +173,7 @@ class RateLimiter(Service):
             ValueError: `amount` is not above 0 or, for a limit without reservations, more than it
                 can ever grant at once.
         """
-        _arrived = self.sim._now
+        _arrived = self.sim.now
         with self.ending_with(events.rate_limiter.Finished):
             self._emit(events.rate_limiter.Started(self.name))
             yield from self._acquire(key, amount, timeout)
@@ -212,7 +212,7 @@ class RateLimiter(Service):
                 necessary wait in seconds.
             ServiceDown: The limiter is down.
         """
-        _arrived = self.sim._now
+        _arrived = self.sim.now
         with self.ending_with(events.rate_limiter.Finished):
             self._emit(events.rate_limiter.Started(self.name))
             if max_wait != 0:

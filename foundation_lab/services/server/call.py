@@ -78,15 +78,15 @@ class ServerCall(msgspec.Struct, eq=False):
             length = times.sample(server._times)
         length *= server.work_factor
         if server.asynchronous:
-            arrived = sim._now
+            arrived = sim.now
             if (waiter := server._enqueue(self)) is not None:
                 yield from self._wait(waiter)
-            began = sim._now
+            began = sim.now
             server._usage.add(GRANTED, arrived, began)
         if server.warm_up is not None:
-            length *= server.warm_up.factor_at(sim._now - server._started)
-        process = sim._active_proc
-        working[process] = sim._now
+            length *= server.warm_up.factor_at(sim.now - server._started)
+        process = sim.active_process
+        working[process] = sim.now
         try:
             if server._processor is not None:
                 yield from self._compute(server._processor, length)
@@ -95,9 +95,9 @@ class ServerCall(msgspec.Struct, eq=False):
             else:
                 yield length
         finally:
-            self._worked += sim._now - working.pop(process)
+            self._worked += sim.now - working.pop(process)
             if server.asynchronous:
-                server._usage.add(HOLDING, began, sim._now)
+                server._usage.add(HOLDING, began, sim.now)
                 server._slots.release()
 
     def parallel(self, *calls: Callable[[], Any]) -> Generator[Any, Any, list[Any]]:
@@ -120,7 +120,7 @@ class ServerCall(msgspec.Struct, eq=False):
         if not calls:
             return []
         sim = self.server.sim
-        join, caller, name = _Join(sim, len(calls)), sim._active_proc, self.server.name
+        join, caller, name = _Join(sim, len(calls)), sim.active_process, self.server.name
         branches = [sim.process(join.branch(n, call), name=name) for n, call in enumerate(calls)]
         for branch in branches:
             branch.caller = caller
@@ -145,22 +145,22 @@ class ServerCall(msgspec.Struct, eq=False):
     def _wait(self, waiter: Waiter) -> Generator[Any, Any, None]:
         """Wait for a worker."""
         sim = self.server.sim
-        since = sim._now
+        since = sim.now
         try:
             yield from self.server._slots.wait(waiter)
         except BaseException as error:
             if isinstance(error, LoadShed):
                 self._own_failure = error
             if self.server.asynchronous:
-                self.server._usage.add(WITHDRAWN, since, sim._now)
+                self.server._usage.add(WITHDRAWN, since, sim.now)
             raise
         finally:
-            self._waited += sim._now - since
+            self._waited += sim.now - since
 
     def _compute(self, processor: Processor, seconds: float) -> Generator[Any, Any, None]:
         """Work on cores that other requests use, too."""
         server = self.server
-        since = server.sim._now
+        since = server.sim.now
         computation = processor.begin(seconds * server.impairments.slowdown)
         try:
             if server.impairments.active:  # takes no longer than the computation, unless it hangs
@@ -168,7 +168,7 @@ class ServerCall(msgspec.Struct, eq=False):
             if not computation.done.triggered:
                 yield computation.done
         finally:
-            work, duration = processor.end(computation), server.sim._now - since
+            work, duration = processor.end(computation), server.sim.now - since
             serial = work * server.serial
             server.sim.telemetry.emit(
                 events.server.Computed(server.name, work, serial, duration, server.cores)

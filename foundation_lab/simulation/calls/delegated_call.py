@@ -106,7 +106,9 @@ class DelegatedCall(Generator[Any, Any, Any]):
         if withdraw(result):
             return True
         last = self._last_wait
-        is_answer = result is not None and getattr(last, "_value", None) is result
+        is_answer = (
+            result is not None and getattr(last, "triggered", False) and last.value is result
+        )
         if self._holds_slot or is_answer or getattr(last, "is_answer", False):
             return withdraw(last)
         return False

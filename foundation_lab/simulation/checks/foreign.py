@@ -22,6 +22,7 @@ from weakref import ref
 
 from foundation_lab.errors import DoubtfulResult
 from foundation_lab.simulation.checks.model_call import current_call
+from foundation_lab.simulation.kernel import lowlevel
 from foundation_lab.simulation.kernel.process import USE_ONE_SIMULATION
 from foundation_lab.telemetry.application.listeners import SIMULATIONS
 
@@ -87,8 +88,8 @@ class ForeignUse:
 
     def check_waits(self, other: Simulation | None = None) -> None:
         """Warn if a process waits for an event of `other`, by default of any other simulation."""
-        for process in list(islice(self._sim._living, _MOST_PROCESSES)):
-            owner = getattr(process._target, "env", self._sim)
+        for process in list(islice(lowlevel.live_processes(self._sim), _MOST_PROCESSES)):
+            owner = getattr(lowlevel.awaited_by(process), "env", self._sim)
             if owner is not self._sim and other in (None, owner):
                 _warn(
                     self._sim,

@@ -175,7 +175,7 @@ class Plausibility:
                 "sim.timeout(seconds)' instead."
             )
         else:
-            name = getattr(self._env._active_proc, "name", None)
+            name = getattr(self._env.active_process, "name", None)
             self._subjects["real_sleep"][f"process {_code(name)}" if name else "a process"] = None
 
     def _unknown_attributes(self) -> list[str]:
@@ -190,7 +190,7 @@ class Plausibility:
 
     def _late_faults(self) -> Iterator[str]:
         sim = self._sim
-        if not (self._planned and sim.run_count and sim._outcome() == "complete"):
+        if not (self._planned and sim.run_count and sim.failure is None and not sim.stopped):
             return
         if math.isinf(sim.peek()):  # the run went on until nothing was left to happen
             return
@@ -249,7 +249,7 @@ def _has_message(frame: FrameType) -> bool:
 
 
 def _in_a_process() -> list[Plausibility]:
-    return [each for each in _THREAD.watched or () if each._env._active_proc is not None]
+    return [each for each in _THREAD.watched or () if each._env.active_process is not None]
 
 
 def _code(name: str) -> str:

@@ -51,7 +51,7 @@ def check_returned_function(source: object, result: object) -> None:
     is_service_call = name in {"request", "call"} and hasattr(owner, "sim")
     if not (hasattr(sim, "end_of_run") and (is_service_call or returns_unstarted_work(result))):
         return
-    code, frames = getattr(source, "__code__", None), list(_waiting_frames(sim._active_proc))
+    code, frames = getattr(source, "__code__", None), list(_waiting_frames(sim.active_process))
     if _is_whole_work(frames) or (
         code is not None and _has_no_effect(code) and _is_dropped(frames)
     ):

@@ -13,9 +13,11 @@ from simpy.events import Condition
 from foundation_lab._user_code.own_code import is_installed_file
 from foundation_lab.simulation.active_requests import busy_ids
 from foundation_lab.simulation.coroutines import describe_wait
+from foundation_lab.simulation.kernel import lowlevel
 from foundation_lab.simulation.kernel.event_queue import PRIORITY
 from foundation_lab.simulation.kernel.frames import frames_awaiting, frames_of
 from foundation_lab.simulation.kernel.instant_hooks import is_alive, next_instant
+from foundation_lab.simulation.kernel.kill_owned import close_all
 from foundation_lab.simulation.kernel.process import Process
 from foundation_lab.simulation.kernel.run_loop import PROGRESS_EVERY
 from foundation_lab.simulation.kernel.timer import AFTER_ALL, Timer
@@ -26,7 +28,6 @@ from foundation_lab.simulation.kernel.waiting import (
     blocked,
     describe_event,
 )
-from foundation_lab.simulation.kill_owned import close_all
 from foundation_lab.telemetry.context import Context
 from foundation_lab.units.instants import passed
 
@@ -72,11 +73,11 @@ class Engine:
     @property
     def now(self) -> float:
         """The virtual time."""
-        return float(self.env._now)
+        return float(self.env.now)
 
     def next_rank(self) -> int:
         """Return a number between those of all earlier and all later wake-ups."""
-        return int(next(self.env._eid))
+        return lowlevel.next_rank(self.env)
 
     def steps(self) -> int:
         """Return a measure of the effort so far: timers set, events emitted and memory held."""
@@ -84,7 +85,7 @@ class Engine:
         return self.next_rank() + self.sim.telemetry.sequence + held
 
     def _living(self) -> Sized:
-        return self.sim._living
+        return lowlevel.live_processes(self.sim)
 
     # -- Running -------------------------------------------------------------------------------
 
@@ -146,14 +147,16 @@ class Engine:
         """Return whether a wake-up is pending that was set before a rank, and is not too far."""
         return any(
             rank % PRIORITY < set_before and passed(time, now=due_before) and is_alive(rank, event)
-            for time, rank, event in self.sim._later
+            for time, rank, event in lowlevel.later_entries(self.sim)
         )
 
     # -- Workers -------------------------------------------------------------------------------
 
     def waits(self) -> dict[Any, Any]:
         """Return what each worker waits for. A worker that has taken a step has another value."""
-        waits = {process: process._target for process in self.sim._living}
+        waits = {
+            process: lowlevel.awaited_by(process) for process in lowlevel.live_processes(self.sim)
+        }
         if (loop := self.sim.coroutines.loop) is not None:
             waits |= {task: task._fut_waiter for task in loop.pending_tasks()}
         return waits
@@ -289,7 +292,7 @@ class PlainEngine(Engine):
         """Run the cleanup code of all processes."""
         for process in list(self._run.living):
             with suppress(Exception):
-                process._generator.close()
+                lowlevel.generator_of(process).close()
 
     def next_time(self) -> float:
         """Return the time of the model's next step."""
@@ -304,7 +307,7 @@ class PlainEngine(Engine):
 
     def waits(self) -> dict[Any, Any]:
         """Return what each process waits for."""
-        return {process: process._target for process in self._run.living}
+        return {process: lowlevel.awaited_by(process) for process in self._run.living}
 
     def context_of(self, worker: Any) -> Context:
         """Return the span for which a process runs."""
@@ -320,7 +323,7 @@ def _is_due(wait: Any) -> bool:
 
 def _awaited_by(worker: Any) -> Any:
     """Return the process or task for whose end a worker waits, if any."""
-    wait = worker._target if isinstance(worker, simpy.Process) else worker._fut_waiter
+    wait = lowlevel.awaited_by(worker) if isinstance(worker, simpy.Process) else worker._fut_waiter
     wait = getattr(wait, "event", wait)
     if isinstance(wait, FutureEnd):
         wait = wait.future

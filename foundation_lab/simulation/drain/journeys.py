@@ -86,7 +86,7 @@ class JourneyWatch:
 
     def _note_call(self, record: Record) -> None:
         journey = self._workers.journeys.get(record.correlation_id)
-        if journey and ABANDONED not in callers_of(self._engine.env._active_proc):
+        if journey and ABANDONED not in callers_of(self._engine.env.active_process):
             self.sequels.note_call(journey, record.time)
             self.sequels.doubt(journey, self._load.doubt_since(record))
 

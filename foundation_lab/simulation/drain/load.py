@@ -104,7 +104,7 @@ class DrainedLoad:
             engine.watch(call_ends(), self._note_call)
 
     def _key_of(self, record: Record) -> object:
-        return record.correlation_id or self._engine.env._active_proc
+        return record.correlation_id or self._engine.env.active_process
 
     def _note_strain(self, record: Record) -> None:
         if self.stopped_at is None and (service := record.get("service_id")):

@@ -181,7 +181,7 @@ class Observer:
             self._pass_on(follower, record, start, trail.failure_in(record, words))
 
     def _note_call(self, record: Record) -> None:
-        process = self._engine.env._active_proc
+        process = self._engine.env.active_process
         call, part = self._calls.get(process), catalogue[record.name].call_part
         if call is None or part is None or part.kind.role == "gate":
             return

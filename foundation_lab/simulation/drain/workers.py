@@ -65,7 +65,7 @@ class DrainedWorkers:
 
     def note_session(self, start: Record) -> None:
         """Make a new session a part of the journey whose worker has started it."""
-        ids = self._engine.ids_of(self._engine.env._active_proc)
+        ids = self._engine.ids_of(self._engine.env.active_process)
         if ids and ids[0] in self.journeys and start.correlation_id is not None:
             self.journeys.setdefault(start.correlation_id, self.journeys[ids[0]])
 

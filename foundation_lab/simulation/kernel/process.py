@@ -53,6 +53,7 @@ class Process(Event, simpy.Process):
         daemon: Whether it may still be waiting at the end of a run.
 
     Attributes:
+        generator: The generator that the process runs.
         caller: The process or task that waits for the result, and takes over what the process holds
             at its end; `ABANDONED` once it has stopped waiting, ``None`` if there is none.
     """
@@ -60,6 +61,7 @@ class Process(Event, simpy.Process):
     __slots__ = ("_context", "_generator", "_name", "_target", "cause", "origin")
 
     env: Simulation
+    generator: Generator[Any, Any, Any]
     daemon = False
     caller: Any = None
 
@@ -116,11 +118,6 @@ class Process(Event, simpy.Process):
     def context(self, context: Context) -> None:
         self._context = context
         self.origin = UNRECORDED
-
-    @property
-    def generator(self) -> Generator[Any, Any, Any]:
-        """The generator that the process runs."""
-        return self._generator
 
     @property
     def target(self) -> Any:
@@ -362,6 +359,10 @@ class Process(Event, simpy.Process):
             f'Invalid yield value "{target}": process {self.name!r} may yield only a simulation '
             f"event or a duration. {remedy}"
         ).with_traceback(_traceback_of(self._generator))
+
+
+# The two names share a slot, so the public one is as fast.
+Process.generator = Process._generator  # type: ignore[misc]
 
 
 def outside_a_process(sim: object, purpose: str) -> RuntimeError:

@@ -91,7 +91,7 @@ class _Stream(random.Random):
     def random(self) -> float:
         """Return the next number from 0 to 1."""
         try:  # the usual case of `running.context`, without its two calls
-            request = self._clock._active_proc._context.correlation_id
+            request = self._clock.active_process._context.correlation_id
         except AttributeError:
             request = self._telemetry.running.context.correlation_id
         if request.__class__ is not RequestId:

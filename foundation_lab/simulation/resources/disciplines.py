@@ -16,8 +16,6 @@ from inspect import signature
 from operator import attrgetter
 from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, Self, TypeVar
 
-from simpy.events import PENDING
-
 from foundation_lab.simulation.arguments import with_method
 from foundation_lab.telemetry.context import NO_ATTRIBUTES
 from foundation_lab.units.quantities import (
@@ -216,7 +214,7 @@ class Lifo(Fifo):
         if slots is not None and self.longest is not None:
             while slots.waiting >= self.longest:
                 oldest = super().popleft()
-                if oldest._value is PENDING:
+                if not oldest.triggered:
                     slots.shed(oldest, "overflow")
         super().append(waiter)
 

@@ -194,7 +194,7 @@ class Fair(Discipline):
             heapreplace(self._turns, (priority, tag, self._number, lane))
 
     def _forget_idle_lanes(self) -> None:
-        self.prune(lambda waiter: waiter._value is PENDING)
+        self.prune(lambda waiter: not waiter.triggered)
         self._lanes = {key: lane for key, lane in self._lanes.items() if lane.waiters}
         self._turns = sorted(turn for turn in self._turns if turn[3].waiters)
         self._clocks = {priority: self._clocks.get(priority, 0.0) for priority, _ in self._lanes}
@@ -219,7 +219,7 @@ class Fair(Discipline):
         if self._backlogs is None:
             self._backlogs = Backlogs(self)
             for waiter in self:
-                if waiter._value is PENDING:
+                if not waiter.triggered:
                     self._backlogs.add(waiter, waiter.ticket)
         if not self._backlogs.has_larger_than_that_of(ticket):
             return None

@@ -32,7 +32,7 @@ class _Put(base.Put[Any], Event):
         self.env = env = resource._env
         self._value = PENDING
         self._waiter = [resource._trigger_get]
-        self.resource, self.proc = resource, env._active_proc
+        self.resource, self.proc = resource, env.active_process
         resource.put_queue.append(self)
         resource._trigger_put(None)
 
@@ -44,7 +44,7 @@ class _Get(base.Get[Any], Event):
         self.env = env = resource._env
         self._value = PENDING
         self._waiter = [resource._trigger_put]
-        self.resource, self.proc = resource, env._active_proc
+        self.resource, self.proc = resource, env.active_process
         resource.get_queue.append(self)
         resource._trigger_get(None)
 
@@ -181,12 +181,12 @@ class Resource(resource.Resource):
         request: Any = _QuickRequest()
         request.env = env
         request.resource = self
-        request.proc = env._active_proc
+        request.proc = env.active_process
         request._waiter = None
         users = self.users
         if len(users) < self._capacity and not self.put_queue:
             users.append(request)
-            request.usage_since = env._now
+            request.usage_since = env.now
             request._value = None
             env._ready.append(request)
         else:
@@ -212,7 +212,7 @@ class Resource(resource.Resource):
         if queue and len(self.users) < self._capacity:
             request = type(queue).pop(queue, 0)  # a watch learns of the grant from `users`
             self.users.append(request)
-            request.usage_since = self._env._now
+            request.usage_since = self._env.now
             request._value = None
             self._env._ready.append(request)
 

@@ -18,6 +18,7 @@ from simpy.events import PENDING
 from foundation_lab._core import accelerated
 from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.errors import LoadShed, TimedOut
+from foundation_lab.simulation.kernel import lowlevel
 from foundation_lab.simulation.kernel.events import possible_delay
 from foundation_lab.simulation.kernel.process import Process
 from foundation_lab.simulation.kernel.timer import Timer
@@ -56,6 +57,11 @@ class Waiter(DescribedWait):
     def env(self) -> Environment:  # type: ignore[override]
         """The simulation."""
         return self.slots._sim
+
+    @property
+    def has_failed(self) -> bool:
+        """Whether the queue has ended the wait with an exception."""
+        return not self._ok
 
     @property
     def description(self) -> str:  # type: ignore[override]
@@ -207,7 +213,7 @@ class Slots:
         Any exception during the wait removes the request from the queue.
         """
         before = self._failure
-        waiter.arrived = self._sim._now
+        waiter.arrived = self._sim.now
         timer = None
         try:
             if timeout is not None:
@@ -235,7 +241,7 @@ class Slots:
         waiter.has_left = True
         if not waiter.triggered:
             self._remove(waiter)
-            waiter._value = None
+            lowlevel.mark_triggered(waiter)
         elif waiter.ok:
             self.release()
 
@@ -282,17 +288,17 @@ class Slots:
         self.discipline.clear()
         self.waiting = 0
         for waiter in queue:
-            if waiter._value is PENDING:
+            if not waiter.triggered:
                 waiter.fail(error()).defused = True
 
     def waiters(self) -> list[Process]:
         """Return the processes in the queue, in its order."""
-        waiting = [waiter._waiter for waiter in self.discipline if waiter._value is PENDING]
-        return [each for each in waiting if isinstance(each, Process)]
+        waiting = (lowlevel.process_of(each) for each in self.discipline if not each.triggered)
+        return [process for process in waiting if process is not None]
 
     def arrivals(self) -> list[float]:
         """Return the time at which each request in the queue began its `wait`."""
-        waiting = (waiter for waiter in self.discipline if waiter._value is PENDING)
+        waiting = (waiter for waiter in self.discipline if not waiter.triggered)
         return [getattr(waiter, "arrived", self.now) for waiter in waiting]
 
     def explain(self) -> str:
@@ -357,7 +363,7 @@ class Slots:
         if self._fair is not None:
             self._fair._has_left(waiter)
         if len(self.discipline) > 2 * self.waiting + 16:
-            self.discipline.prune(lambda other: other._value is PENDING and other is not waiter)
+            self.discipline.prune(lambda other: not other.triggered and other is not waiter)
 
     def _timed_out(self, timeout: float) -> TimedOut:
         return TimedOut(f"{self.description} was not free within {timeout:g} s")

@@ -21,6 +21,7 @@ from enum import Enum, auto
 from functools import cache
 from typing import TYPE_CHECKING, Any, Final
 
+from foundation_lab.simulation.kernel import lowlevel
 from foundation_lab.simulation.kernel.instant_hooks import next_instant
 from foundation_lab.telemetry.application import receiving
 from foundation_lab.testing.clocks import stopped_threads, thread_origins
@@ -210,10 +211,10 @@ class Application:
 
     def _simulated_now(self) -> Simulated:
         sim, clock = self._sim, self._sim.coroutines.clock
-        if sim.components or any(blocker_of(process) is None for process in sim._living):
+        if sim.components or any(blocker_of(process) is None for process in sim.living()):
             return Simulated.ALL
         if clock is not None and clock.is_in_a_block:
-            has_work = bool(sim._living) or next_instant(sim) < math.inf
+            has_work = bool(lowlevel.live_processes(sim)) or next_instant(sim) < math.inf
             return Simulated.SOME if has_work or sim.run_count != self._runs else Simulated.NOTHING
         return Simulated.NOTHING if self._real_time.is_in_charge else Simulated.ALL
 
@@ -224,11 +225,11 @@ class Application:
         suite = thread_origins.paused_suite(self._sim)
         if suite is None or next_instant(suite.sim) == math.inf:
             return []
-        due = {id(event) for event in (*suite.sim._urgent, *suite.sim._ready)}
+        due = {id(event) for event in lowlevel.due_entries(suite.sim)}
         return [
             process.name
             for process, thread in suite.threads.items()
-            if id(process._target) in due
+            if id(lowlevel.awaited_by(process)) in due
             or (
                 thread is not None and thread_origins.is_requested(thread) and not self.is_simulated
             )
@@ -254,7 +255,7 @@ class Application:
                 return True
             upcoming = next_instant(shared)
             if own.peek() == math.inf and upcoming < math.inf:  # the next event gets a true time
-                own._now = max(own.now, min(upcoming, deadline) + lead)
+                lowlevel.set_clock(own, max(own.now, min(upcoming, deadline) + lead))
             return False
 
         while not is_settled():
@@ -262,7 +263,7 @@ class Application:
                 ending = advance(shared, must_return, deadline - shared.now, receives=False)
             yield 0.0
             if ending.kind != "done":
-                threads = ", ".join(repr(thread.name) for thread in shared._living)
+                threads = ", ".join(repr(thread.name) for thread in shared.living())
                 ran = f"the suite's shared clock was also advanced, with these threads: {threads}"
                 self.ending = Ending(ending.kind, (*ending.details, ran))
                 return

@@ -9,6 +9,7 @@ from weakref import WeakKeyDictionary, ref
 
 from simpy.core import StopSimulation
 
+from foundation_lab.simulation.kernel import lowlevel
 from foundation_lab.simulation.kernel.instant_hooks import (
     InstantEndHook,
     next_instant,
@@ -46,7 +47,7 @@ class WindowEnd(InstantEndHook):
         self.over = "deadline"
         if nothing_left(self._sim) and not self._sim.coroutines.loops_are_blocked:
             self.over = "quiet"
-            self._sim._now = before  # the engine's own name for `now`
+            lowlevel.set_clock(self._sim, before)
         if self._on_end is None:
             raise StopSimulation(None)
         self._on_end()
@@ -86,8 +87,8 @@ class ConditionChecks(InstantEndHook):
 
     def _run(self, before: float) -> None:
         sim = self._sim
-        if before < sim.now and not sim._queue.prioritized:
-            sim._now = before  # the steps that were due here were cancelled
+        if before < sim.now and lowlevel.custom_priority(sim) is None:
+            lowlevel.set_clock(sim, before)  # the steps that were due here were cancelled
         still = [condition for condition in self._conditions if not condition()]
         some, self._conditions = len(still) < len(self._conditions), still
         if not still:

@@ -45,7 +45,7 @@ def _stacks() -> Iterator[tuple[threading.Thread, list[FrameType]]]:
 
     real = sys._current_frames()
     processes: Any = {} if VirtualLock.scheduler is None else VirtualLock.scheduler._processes
-    virtual = {thread: each._generator for each, thread in processes.items() if each.is_alive}
+    virtual = {thread: each.generator for each, thread in processes.items() if each.is_alive}
     for thread in threading.enumerate():
         if thread in virtual:
             yield thread, virtual[thread].frames()

@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING, Final
 
 from msgspec.structs import replace
 
+from foundation_lab.simulation.kernel import lowlevel
 from foundation_lab.simulation.kernel.instant_hooks import nothing_left
 from foundation_lab.telemetry.application import EMITTING, receiver
 from foundation_lab.testing.clocks import thread_origins
@@ -93,7 +94,7 @@ class RealTime:
     def is_in_charge(self) -> bool:
         """Whether the simulation has no model and no virtual time."""
         sim = self._sim
-        if sim.components or sim._living or sim.coroutines.clock is not None:
+        if sim.components or lowlevel.live_processes(sim) or sim.coroutines.clock is not None:
             return False
         with EMITTING:
             return sim.now == self._now and nothing_left(sim)

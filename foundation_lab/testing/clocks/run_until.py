@@ -12,8 +12,8 @@ from typing import TYPE_CHECKING, Any, Literal, NamedTuple
 
 from simpy.core import EmptySchedule, StopSimulation
 
+from foundation_lab.simulation.kernel import lowlevel
 from foundation_lab.simulation.kernel.instant_hooks import is_alive
-from foundation_lab.simulation.kernel.process import Process
 from foundation_lab.simulation.kernel.run_loop import PROGRESS_EVERY, note_use
 from foundation_lab.simulation.kernel.waiting import innermost_line
 from foundation_lab.testing.clocks.instant_hooks import WindowEnd
@@ -326,9 +326,9 @@ def _livelock(sim: Simulation) -> Ending:
     busy: Counter[str] = Counter()
     for _ in range(LOOKS):
         sim.peek()
-        due = next((event for event in (*sim._urgent, *sim._ready) if is_alive(0, event)), None)
-        process = due if due.__class__ is Process else getattr(due, "_waiter", None)
-        if process.__class__ is Process and process.is_alive:
+        due = next((event for event in lowlevel.due_entries(sim) if is_alive(0, event)), None)
+        process = lowlevel.process_of(due)
+        if process is not None and process.is_alive:
             busy[f"{process.name} ({innermost_line(process)})"] += 1
         try:
             sim.step()

@@ -6,6 +6,7 @@ import math
 from types import CoroutineType, GeneratorType
 from typing import TYPE_CHECKING, Any, Self
 
+from foundation_lab.simulation.kernel import lowlevel
 from foundation_lab.testing.audit_notes import note_open_end
 from foundation_lab.testing.clocks.application import PAUSE
 from foundation_lab.testing.clocks.instant_hooks import WindowEnd
@@ -274,7 +275,8 @@ class Expectation(Listener):
         return self._go_on()
 
     def _wait_in_thread(self, block: Callable[[Event], object]) -> Ending:
-        if self._blocks_its_loop and not self._sim._living:  # no thread could act meanwhile
+        # Without a process, no thread could act meanwhile.
+        if self._blocks_its_loop and not lowlevel.live_processes(self._sim):
             return DONE if self._settled else Ending("quiet")
         signal, window = self._open_window()
         try:
@@ -429,7 +431,7 @@ class Expectation(Listener):
         """Whether a test that ends now leaves the expectation undecided."""
         if self._guards and self.within == math.inf:
             return False
-        return self._process is None or self._process._waiter not in (None, [])
+        return self._process is None or lowlevel.waiter_of(self._process) not in (None, [])
 
     @property
     def _guards(self) -> bool:

@@ -13,6 +13,7 @@ from weakref import WeakSet
 
 from foundation_lab._user_code.tracebacks import chain_of
 from foundation_lab.errors import DeadlockError, LivelockError
+from foundation_lab.simulation.kernel import lowlevel
 from foundation_lab.testing.pytest_runs.code_under_test import is_under_test
 from foundation_lab.virtual_runtime.tasks.handles import TimerHandle
 from foundation_lab.virtual_runtime.tasks.locations import (
@@ -135,7 +136,9 @@ class HangWatch:
         sim = loop.sim
         if self.hang is not None and self.hang.time == sim.now:
             return
-        if self._noted > MOST_WAITS and (sim._ready or sim._later):
+        if self._noted > MOST_WAITS and (
+            lowlevel.ready_entries(sim) or lowlevel.later_entries(sim)
+        ):
             self.hang = None
             return
         self.hang = Hang(sim.now, waits_of_tasks(loop))
@@ -157,8 +160,9 @@ def waits_of_threads(*, only_daemons: bool = False) -> list[WaitSite]:
     scheduler = VirtualLock.scheduler
     waits = []
     for process in scheduler._processes if scheduler is not None else ():
-        body: Any = process._generator
-        innermost = body._green.gr_frame if process in process.env._living else None
+        body: Any = process.generator
+        is_living = process in lowlevel.live_processes(process.env)
+        innermost = body._green.gr_frame if is_living else None
         stack = [] if innermost is None else [frame for frame, _ in walk_stack(innermost)]
         frames = [frame for frame in reversed(stack) if is_under_test(frame.f_code.co_filename)]
         if frames and (process.daemon or not only_daemons):

@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from traceback import walk_tb
 from typing import TYPE_CHECKING, Any, Final
 
-from foundation_lab.simulation.kernel.events import GONE
+from foundation_lab.simulation.kernel import lowlevel
 from foundation_lab.simulation.kernel.frames import frames_awaiting
 from foundation_lab.testing.pytest_runs.code_under_test import is_under_test
 from foundation_lab.testing.pytest_runs.hangs import WaitSite, is_limit
@@ -182,7 +182,7 @@ class LoopDisturbances:
     def _offer_expiries(self, loop: VirtualLoop, last_step: object) -> None:
         if not self._limits:
             return
-        self._limits = [limit for limit in self._limits if limit.handle._waiter is not GONE]
+        self._limits = [limit for limit in self._limits if not lowlevel.is_done(limit.handle)]
         for limit in self._limits[-MOST_LIMITS:]:
             if limit.handle._loop is not loop or limit.task.done():
                 continue
@@ -194,7 +194,7 @@ class LoopDisturbances:
 
     def _expire(self, limit: UserTimeout) -> None:
         handle = limit.handle
-        if handle._waiter is GONE:  # the work has ended meanwhile
+        if lowlevel.is_done(handle):  # the work has ended meanwhile
             return
         callback, args = handle._callback, handle._args
         if callback.__qualname__ == "_release_waiter":
@@ -216,11 +216,12 @@ class LoopDisturbances:
     def _offer_stall(self, loop: VirtualLoop, last_step: object) -> None:
         """Offer to keep the loop busy, so that the next timer joins the ready callbacks."""
         sim = loop.sim
-        if not sim._ready or not sim._later:
+        later = lowlevel.later_entries(sim)
+        if not later or not lowlevel.ready_entries(sim):
             return
-        due, _, entry = sim._later[0]
-        if entry._waiter is GONE or not passed(sim.now, due):
-            live = (time for time, _, other in sim._later if other._waiter is not GONE)
+        due, _, entry = later[0]
+        if lowlevel.is_done(entry) or not passed(sim.now, due):
+            live = (time for time, _, other in later if not lowlevel.is_done(other))
             due = min((time for time in live if passed(sim.now, time)), default=math.inf)
         gap = due - sim.now
         if not passed(STALL, gap) and self._run.offer(self._run.site("stall", (last_step,), "")):

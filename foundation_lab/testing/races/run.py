@@ -231,7 +231,7 @@ class DisturbedRun(HangWatch):
         _LOG_OF_FUTURES.addFilter(note_callback_error)
         try:
             with nullcontext() if tracer is None else tracer.reporting_to(self.thread_points):
-                if self.has_threads or sim._living:  # a fixture may have started threads
+                if self.has_threads or sim.living():  # a fixture may have started threads
                     self.thread_points.follow()
                 yield
         finally:

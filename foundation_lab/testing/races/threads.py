@@ -136,7 +136,7 @@ class ThreadDisturbances:
         run, sim = self._run, scheduler.sim
         run.count_steps(1)
         self._turn += 1
-        due_in = sim._later[0][0] - sim._now if sim._later else NAP * 2
+        due_in = sim._later[0][0] - sim.now if sim._later else NAP * 2
         has_rivals = can_switch(sim)
         self.has_short_waits |= 0 < due_in <= NAP
         if line.iterates and has_rivals and not run.points:
@@ -297,7 +297,7 @@ def scheduler_of_a_race(frame: FrameType) -> ThreadScheduler | None:
 
 def can_switch(sim: Simulation) -> bool:
     """Return whether anything could run at this instant if the running thread were held."""
-    is_due = sim._later and sim._later[0][0] <= sim._now
+    is_due = sim._later and sim._later[0][0] <= sim.now
     return bool(sim._ready or sim._urgent or is_due or poller_of(sim)._watches)
 
 

@@ -13,6 +13,7 @@ from foundation_lab._user_code.own_code import is_built_in
 from foundation_lab.services import Service
 from foundation_lab.simulation.checks.unstarted_calls import is_unstarted
 from foundation_lab.simulation.engine import Simulation
+from foundation_lab.simulation.kernel import lowlevel
 from foundation_lab.simulation.kernel.process import STARTING
 from foundation_lab.simulation.kernel.run_loop import USES
 from foundation_lab.testing.clocks import queued_jobs, stopped_threads
@@ -54,7 +55,9 @@ class ListeningTime:
         self._had_work = sim.peek() < math.inf
         self._uses_of_others = USES[0] - sim.use_count
         self._unstarted = set(map(id, unstarted(sim)))
-        self._under_way = {id(each) for each in sim._living if each._target is not STARTING}
+        self._under_way = {
+            id(each) for each in sim.living() if lowlevel.awaited_by(each) is not STARTING
+        }
 
     def why_elsewhere(self) -> str | None:
         """Return a reason if the watched simulation was never used, while another one was."""
@@ -101,7 +104,7 @@ class ListeningTime:
             return None
         loop = sim.coroutines.loop
         has_new_work = any(
-            not each.daemon and id(each) not in self._under_way for each in sim._living
+            not each.daemon and id(each) not in self._under_way for each in sim.living()
         )
         has_tasks = loop is not None and not loop.is_running() and bool(loop.pending_tasks())
         if self._has_events and not (has_new_work or has_tasks):
@@ -210,7 +213,7 @@ def _items_in(result: object) -> Iterator[Any]:
 
 def why_nothing_ran(sim: Simulation, test: str) -> str | None:
     """Return a reason if the function `test` has started work in a simulation that never ran."""
-    daemons = {id(process._generator) for process in sim._living if process.daemon}
+    daemons = {id(process.generator) for process in sim.living() if process.daemon}
     for work in unstarted(sim):
         frame = getattr(work, "gi_frame", None) or work.cr_frame
         is_a_call = isinstance(frame.f_locals.get("self"), Service) and work.__name__[0] != "_"
@@ -224,7 +227,9 @@ def why_nothing_ran(sim: Simulation, test: str) -> str | None:
 
 def unstarted(sim: Simulation) -> list[Any]:
     """Return the generators of processes and the coroutines of tasks that have taken no step."""
-    found: list[Any] = [each._generator for each in sim._living if each._target is STARTING]
+    found: list[Any] = [
+        each.generator for each in sim.living() if lowlevel.awaited_by(each) is STARTING
+    ]
     found = [each for each in found if is_unstarted(each)]
     loop = sim.coroutines.loop
     coroutines = [task.get_coro() for task in loop.pending_tasks()] if loop is not None else []
@@ -245,7 +250,7 @@ def unstarted_users(
     With `resource`, the calls of a resource manager count only if they ask for that one.
     """
     wanted = set(services)
-    daemons = {id(each._generator) for each in sim._living if each.daemon}
+    daemons = {id(each.generator) for each in sim.living() if each.daemon}
     names = []
     for work in unstarted(sim) if wanted else ():
         frame = getattr(work, "gi_frame", None) or work.cr_frame

@@ -15,6 +15,7 @@ from contextlib import suppress
 from math import inf
 from typing import TYPE_CHECKING, Any
 
+from foundation_lab.simulation.kernel import lowlevel
 from foundation_lab.simulation.kernel.events import GONE
 from foundation_lab.simulation.sums import sum_in_order
 from foundation_lab.telemetry.real_threads import module_of
@@ -169,13 +170,13 @@ class ClockHold:
 
     def _schedule(self) -> None:
         self._waiter = self._on_event
-        self._loop.sim._ready.append(self)
+        lowlevel.line_up(self._loop.sim, self)
 
     def _on_event(self, _entry: object) -> None:
         sim, woken = self._loop.sim, self._loop.woken
         if not self.running_jobs:
             return
-        if not sim._urgent and all(type(entry) is PollEntry for entry in tuple(sim._ready)):
+        if all(type(entry) is PollEntry for entry in lowlevel.due_entries(sim)):
             looks = 0
             while not woken.wait(POLL):
                 poller_of(sim).poll()

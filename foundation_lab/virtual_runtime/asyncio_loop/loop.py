@@ -39,6 +39,7 @@ from simpy.core import EmptySchedule, StopSimulation
 
 from foundation_lab._interface.interrupts import collect
 from foundation_lab.errors import LivelockError, SchedulingError, TaskFailed
+from foundation_lab.simulation.kernel import lowlevel
 from foundation_lab.simulation.kernel.events import GONE, Event
 from foundation_lab.simulation.kernel.finalizers import is_finalizing
 from foundation_lab.simulation.kernel.holds import hold_for
@@ -178,7 +179,7 @@ class VirtualLoop(_Loop):
         self.callbacks_at_once = callbacks_at_once
         self._asyncgens: Any = Numbered()
         self._due: Any = self._on_event  # one bound method for all handles
-        self._line_up: Any = sim._ready.append
+        self._line_up: Any = lowlevel.ready_entries(sim).append
         self._woken: Any = self._wake
         self._sleeping = SleepingTasks()
         self._sleeping.until, self._sleeping.rank = -inf, -1
@@ -259,7 +260,7 @@ class VirtualLoop(_Loop):
         self._check_closed()
         self._check_running()
         self.has_run = True
-        block = getattr(getattr(self.sim.active_process, "_generator", None), "block", None)
+        block = getattr(lowlevel.generator_of(self.sim.active_process), "block", None)
         try:
             if block is None:
                 self._run_here()
@@ -267,7 +268,7 @@ class VirtualLoop(_Loop):
                 self._run_in_a_thread(block)
         finally:
             if self._halt is not None:
-                self._halt._waiter = GONE
+                lowlevel.mark_done(self._halt)
                 with suppress(ValueError):
                     self._inbox.remove(self._halt)
                 self._halt = None
@@ -276,8 +277,8 @@ class VirtualLoop(_Loop):
         """End the run after the events that are already due at this instant."""
         if self._halt is None:
             self._halt = Event(self.sim)
-            self._halt._value = None
-            self._halt._waiter = self._stop_here
+            lowlevel.mark_triggered(self._halt)
+            lowlevel.set_waiter(self._halt, self._stop_here)
             self._line_up(self._halt)
 
     def close(self) -> None:
@@ -315,9 +316,10 @@ class VirtualLoop(_Loop):
 
     def scheduled_handles(self) -> list[Any]:
         """Return the callbacks and sleeps of this loop in the queue of the simulation."""
-        entries = [place for _, _, place in self.sim._later] + list(self.sim._ready)
+        entries = [place for _, _, place in lowlevel.later_entries(self.sim)]
+        entries += lowlevel.ready_entries(self.sim)
         handles = (one for one in entries if type(one) in {TimerHandle, SleepingTasks, SoonHandle})
-        return [one for one in handles if one._loop is self and one._waiter is not GONE]
+        return [one for one in handles if one._loop is self and not lowlevel.is_done(one)]
 
     # -- the clock -----------------------------------------------------------------------------
 
@@ -329,10 +331,10 @@ class VirtualLoop(_Loop):
         """
         self.clock.count_reading(self.reads_at_once)
         if self.clock.is_shown or sys._getframe(1).f_code is not _CHECK_OF_A_DEADLINE:
-            self._read_at = self.sim._now
+            self._read_at = self.sim.now
         lateness = self._lateness
         lateness.late += lateness.cost
-        return self._reading.seconds(self.sim._now + lateness.late)
+        return self._reading.seconds(self.sim.now + lateness.late)
 
     def call_soon(  # type: ignore[override]
         self, callback: Callable[..., object], *args: Any, context: Variables | None = None
@@ -358,8 +360,8 @@ class VirtualLoop(_Loop):
         if delay is None:
             raise TypeError("delay must not be None")
         sim = self.sim
-        when = sim._now + delay
-        if self._closed or self._debug or not sim._now < when < inf:
+        when = sim.now + delay
+        if self._closed or self._debug or not sim.now < when < inf:
             return self.call_at(self._now() + delay, callback, *args, context=context)
         if callback is not END_OF_SLEEP or context is not None:
             handle = TimerHandle(when + self._ahead, callback, args, self, context)
@@ -402,8 +404,8 @@ class VirtualLoop(_Loop):
             self._check_thread()
             self._check_callback(callback, "call_at")
         if self.clock.reads and self._shows_clock:
-            self.clock.check_deadline(when, follows_loop_time=self._read_at == self.sim._now)
-        now, late = self.sim._now, self._lateness.late
+            self.clock.check_deadline(when, follows_loop_time=self._read_at == self.sim.now)
+        now, late = self.sim.now, self._lateness.late
         time = self._reading.instant_of(when, now + late) - late
         handle = TimerHandle(when, callback, args, self, context)
         if time <= now:
@@ -420,7 +422,7 @@ class VirtualLoop(_Loop):
         """Call a function at a time of the simulation, which may differ from that of the loop."""
         self._check_closed()
         handle = TimerHandle(time + self._ahead, callback, args, self, context)
-        if time > self.sim._now:
+        if time > self.sim.now:
             self._schedule(handle, time)
         else:
             self._line_up(handle)
@@ -470,11 +472,11 @@ class VirtualLoop(_Loop):
         if not options:
             _start_task(task, coro, loop=self, name=words, context=variables)
         else:
-            before, sim._active_proc = sim._active_proc, emitter
+            before = lowlevel.switch_to(sim, emitter)
             try:
                 _start_task(task, coro, loop=self, name=words, context=variables, **options)
             finally:
-                sim._active_proc = before
+                lowlevel.switch_to(sim, before)
         self._remember(emitter)
         return task
 
@@ -773,7 +775,7 @@ class VirtualLoop(_Loop):
 
     def _run_in_a_thread(self, block: Callable[[Event], object]) -> None:
         """Run the callbacks in a virtual thread, which may block while others continue."""
-        thread, before, self.apart = self.sim._active_proc, self.apart, True
+        thread, before, self.apart = self.sim.active_process, self.apart, True
         try:
             with self.entered(here=False):
                 while True:
@@ -789,7 +791,7 @@ class VirtualLoop(_Loop):
                     self._idle = Idle(self)
                     block(self._idle)
         finally:
-            self.sim._active_proc = thread  # a callback may have raised an exit
+            lowlevel.switch_to(self.sim, thread)  # a callback may have raised an exit
             self._idle, self.apart = None, before
             if not before:
                 self._empty_inbox()
@@ -805,13 +807,14 @@ class VirtualLoop(_Loop):
         while self._inbox:
             place = self._inbox.pop()
             if place is self._halt:
-                waiter: Any = self._stop_here
+                lowlevel.set_waiter(place, self._stop_here)
             elif place.__class__ is SleepingTasks:
-                waiter = self._woken
+                lowlevel.set_waiter(place, self._woken)
+            elif place._cancelled:
+                lowlevel.mark_done(place)
             else:
-                waiter = GONE if place._cancelled else self._due
-            place._waiter = waiter
-            self.sim._ready.appendleft(place)
+                lowlevel.set_waiter(place, self._due)
+            lowlevel.line_up(self.sim, place, first=True)
 
     def _stop_here(self, event: Event) -> None:
         if self.apart and not self._here:
@@ -853,12 +856,12 @@ class VirtualLoop(_Loop):
     def _a_thread_reports(self, others: set[threading.Thread]) -> bool:
         """Wait while other threads are busy; return whether one of them scheduled an event."""
         silence = 0.0
-        while not self.sim._ready:
+        while not lowlevel.ready_entries(self.sim):
             silence += POLL
             poller_of(self.sim).poll()
             if self.woken.wait(POLL):
                 self.woken.clear()
-            elif not (_may_report(others, silence) or self.sim._ready):
+            elif not (_may_report(others, silence) or lowlevel.ready_entries(self.sim)):
                 return False
         poller_of(self.sim).wake()
         return True
@@ -886,7 +889,7 @@ class VirtualLoop(_Loop):
 
     def _now(self) -> float:
         """Return the result of `time`, without a read cost."""
-        return self._reading.seconds(self.sim._now + self._lateness.late)
+        return self._reading.seconds(self.sim.now + self._lateness.late)
 
     def _schedule(self, handle: TimerHandle, time: float) -> None:
         """Add a handle for a later instant; the last `SleepingTasks` may still grow."""
@@ -914,18 +917,18 @@ class VirtualLoop(_Loop):
         known = context.get(EMITTER)
         emitter = owner.emitter if owner.__class__ is Task else known
         if sim._holds and emitter is not None and (hold := hold_for(emitter._context)).is_on:
-            handle._waiter = self._due
+            lowlevel.set_waiter(handle, self._due)
             hold.keep(handle, is_timer=handle.__class__ is TimerHandle)
             return
-        if sim._now != self._instant:
-            self._instant = sim._now
+        if sim.now != self._instant:
+            self._instant = sim.now
             self._callbacks = 0
         clock = self.clock
         if clock.reads and clock.when_busy is None:  # a suite also counts polls across callbacks
             clock.reads, clock.is_spinning = 0, False
         self._callbacks += 1
         if self._callbacks > self.callbacks_at_once:
-            handle._waiter = self._due
+            lowlevel.set_waiter(handle, self._due)
             self._line_up(handle)
             raise self._livelock(owner)
         disturber = sim.disturber
@@ -986,7 +989,7 @@ class VirtualLoop(_Loop):
         self._callbacks = 0
         who = f"the task {owner.name!r} ({line_of_task(owner)})" if isinstance(owner, Task) else ""
         return LivelockError(
-            f"{self.callbacks_at_once:,} callbacks have run at t={self.sim._now:g} without the "
+            f"{self.callbacks_at_once:,} callbacks have run at t={self.sim.now:g} without the "
             f"clock advancing, and the next belongs to {who or repr(owner)}. Virtual time "
             "advances only while all tasks are waiting, so a loop around asyncio.sleep(0) never "
             "ends. Use 'await asyncio.sleep(seconds)', or await the result directly."

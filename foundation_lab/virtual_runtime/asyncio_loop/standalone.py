@@ -21,7 +21,7 @@ from weakref import WeakValueDictionary
 
 from simpy.core import StopSimulation
 
-from foundation_lab.simulation.kernel.events import GONE
+from foundation_lab.simulation.kernel import lowlevel
 from foundation_lab.units.instants import passed
 from foundation_lab.virtual_runtime.asyncio_loop.loop import END_OF_SLEEP, Idle, VirtualLoop
 from foundation_lab.virtual_runtime.clocks.kept_times import UPTIMES
@@ -136,7 +136,7 @@ class StandaloneLoop(VirtualLoop):
             return self.call_at(self.time() + delay, callback, *args, context=context)
         timer = super().call_later(delay, callback, *args, context=context)
         if not hasattr(timer, "until"):  # sleeps have it, and so has the result of `call_at`
-            timer.until = self.sim._now + delay
+            timer.until = self.sim.now + delay
             timer._when = self._now() + delay  # type: ignore[union-attr]
         return timer
 
@@ -153,11 +153,11 @@ class StandaloneLoop(VirtualLoop):
         timer = super().call_at(inf, callback, *args, context=context)  # it only makes the handle
         timer._when, timer.until = when, self._instant_of(when)
         if self._has_another_clock():
-            timer._waiter = GONE
+            lowlevel.mark_done(timer)
             heappush(self._scheduled, timer)
             self._request_iteration()
-        elif timer.until <= self.sim._now:
-            timer._waiter = GONE
+        elif timer.until <= self.sim.now:
+            lowlevel.mark_done(timer)
             self._overdue.append(timer)
             self._request_iteration()
         elif timer.until < inf:
@@ -170,7 +170,7 @@ class StandaloneLoop(VirtualLoop):
 
         Each reading makes that clock a little later, but equal deadlines must stay together.
         """
-        now, late = self.sim._now, self._lateness.late
+        now, late = self.sim.now, self._lateness.late
         earlier = self._by_deadline.get(when)
         if earlier is not None and earlier.until > now:
             return earlier.until
@@ -221,19 +221,21 @@ class StandaloneLoop(VirtualLoop):
             due += self._due_on_another_clock()
         for timer in due:
             if isinstance(timer, SleepingTasks):
-                timer._waiter = self._woken
+                lowlevel.set_waiter(timer, self._woken)
+            elif timer.cancelled():
+                lowlevel.mark_done(timer)
             else:
-                timer._waiter = GONE if timer.cancelled() else self._due
-            self.sim._ready.append(timer)
+                lowlevel.set_waiter(timer, self._due)
+            lowlevel.line_up(self.sim, timer)
 
     def _pause_if_busy(self) -> None:
         """Count an iteration; in a suite, very many at one instant let the clock advance."""
         when_busy = getattr(self._lateness, "when_busy", None)
         if when_busy is not None:
-            now, (instant, number) = self.sim._now, self._iterations
+            now, (instant, number) = self.sim.now, self._iterations
             self._iterations = now, number + 1 if now == instant else 1
             when_busy(self._iterations[1])
-            if self.sim._now != now:
+            if self.sim.now != now:
                 self._postpone_timers(now)
 
     def _on_event(self, handle: Any, *, here: bool = False) -> None:
@@ -248,17 +250,17 @@ class StandaloneLoop(VirtualLoop):
             self._begin_iteration()
         if handle._callback is _do_nothing:
             return
-        began = self.sim._now
+        began = self.sim.now
         super()._on_event(handle, here=here)
         if self._here and self._inbox:  # the callback has run iterations, and left these
             self._empty_inbox()
-        if self.sim._now != began:  # the callback has blocked the loop
+        if self.sim.now != began:  # the callback has blocked the loop
             self._postpone_timers(began)
 
     def _wake(self, sleepers: SleepingTasks, *, here: bool = False) -> None:
-        began = self.sim._now
+        began = self.sim.now
         super()._wake(sleepers, here=here)
-        if self.sim._now != began:  # a search has stalled the loop
+        if self.sim.now != began:  # a search has stalled the loop
             self._postpone_timers(began)
 
     def _postpone_timers(self, since: float) -> None:
@@ -267,9 +269,10 @@ class StandaloneLoop(VirtualLoop):
         def is_late(place: Any) -> bool:
             return self._is_timer(place) and passed(since, now=place.until)
 
-        late = [*_take_out(self._inbox, is_late), *_take_out(self.sim._ready, is_late)]
+        ready = lowlevel.ready_entries(self.sim)
+        late = [*_take_out(self._inbox, is_late), *_take_out(ready, is_late)]
         for timer in late:
-            timer._waiter = GONE
+            lowlevel.mark_done(timer)
         if late:
             self._overdue[:0] = late  # they were set before any that was overdue from the start
             self._request_iteration()
@@ -317,12 +320,12 @@ class StandaloneLoop(VirtualLoop):
     def _move_timers_to_another_clock(self) -> None:
         """Take the timers that were set before the clock was replaced out of the simulation."""
         MET.add(Limit.LOOP_TIME)
-        offset = self._now() - self.sim._now
-        for _, _, timer in sorted(entry for entry in self.sim._later if self._is_timer(entry[2])):
-            if timer._waiter is GONE:
+        offset = self._now() - self.sim.now
+        later = lowlevel.later_entries(self.sim)
+        for _, _, timer in sorted(entry for entry in later if self._is_timer(entry[2])):
+            if lowlevel.is_done(timer):
                 continue
-            timer._waiter = GONE
-            self.sim._queue.count_cancelled()
+            lowlevel.cancel_later(self.sim, timer)
             if isinstance(timer, SleepingTasks):
                 for future, result in zip(timer[::2], timer[1::2], strict=True):
                     self.call_at(timer.until + offset, END_OF_SLEEP, future, result)
@@ -341,7 +344,7 @@ class StandaloneLoop(VirtualLoop):
         left = timers[0].when() - now if timers else inf
         if left < inf:
             self._clock_check = TimerHandle(now + left, self._check_clock, (left,), self, None)
-            self._schedule(self._clock_check, self.sim._now + left)
+            self._schedule(self._clock_check, self.sim.now + left)
         return due
 
     def _check_clock(self, waited: float) -> None:

@@ -122,7 +122,7 @@ class VirtualClock(Lateness):
         if self.when_busy is not None and not self.reads % BUSY:
             self.when_busy(self.reads)
         self.late += BUSY_STEP if self.is_spinning else self.cost
-        now: float = self._sim._now
+        now: float = self._sim.now
         return now + self.late
 
     def count_reading(self, limit: int | None) -> None:
@@ -135,7 +135,7 @@ class VirtualClock(Lateness):
         Raises:
             LivelockError: The limit is exceeded; the message names the line.
         """
-        now = self._sim._now
+        now = self._sim.now
         if now != self._instant:
             self._instant, self.reads, self.is_spinning = now, 0, False
         self.reads += 1

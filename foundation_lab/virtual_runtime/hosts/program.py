@@ -13,6 +13,7 @@ from weakref import WeakKeyDictionary
 from greenlet import GreenletExit
 
 from foundation_lab.simulation.disturbances import TURN
+from foundation_lab.simulation.kernel import lowlevel
 from foundation_lab.simulation.kernel.waiting import Ongoing
 from foundation_lab.virtual_runtime.asyncio_loop.loop import Idle
 from foundation_lab.virtual_runtime.network.memory import network_of
@@ -97,7 +98,7 @@ class RunningProgram:
 
     def held_turn(self) -> DescribedWait | None:
         """Return the event at which a thread continues that a search holds up, if there is one."""
-        targets = (process._target for process in self._threads())
+        targets = (lowlevel.awaited_by(process) for process in self._threads())
         return next((each for each in targets if getattr(each, "description", "") == TURN), None)
 
     def end(self, *, loses_data: bool = False) -> None:
@@ -200,5 +201,5 @@ class RunningProgram:
         return {
             process: thread
             for process, thread in self._scheduler._processes.items()
-            if process.is_alive and getattr(process._generator, "program", None) is self
+            if process.is_alive and getattr(process.generator, "program", None) is self
         }

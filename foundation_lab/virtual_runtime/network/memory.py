@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol, cast
 
 import msgspec
 
+from foundation_lab.simulation.kernel import lowlevel
 from foundation_lab.telemetry.context import DEFAULT_NODE
 from foundation_lab.virtual_runtime.network.disturbed import disturbs_connection
 from foundation_lab.virtual_runtime.network.fault_check import FaultCheck, HostFault
@@ -520,14 +521,11 @@ class MemoryNetwork:
         if loop.program is not None and self.remote_loop is not None:
             loop = self.remote_loop()
         if (loop, host, port) not in self._scripted:
-            caller, self.sim._active_proc = (
-                self.sim._active_proc,
-                None,
-            )  # it does not own the server
+            caller = lowlevel.switch_to(self.sim, None)  # it does not own the server
             try:
                 server = Context().run(MemoryServer, loop, self, factory, [host], port)
             finally:
-                self.sim._active_proc = caller
+                lowlevel.switch_to(self.sim, caller)
             self._scripted[loop, host, port] = server
         return self._scripted[loop, host, port]
 

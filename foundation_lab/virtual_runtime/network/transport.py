@@ -188,7 +188,7 @@ class MemoryTransport(_FlowControlMixin):
         elif self._is_reset:
             self.break_off(self._error_of_the_reset())
         else:
-            self.writer = self.loop.sim._active_proc
+            self.writer = self.loop.sim.active_process
             self.writer_variables = copy_context()
             self.out.put(bytes(data))
             self._maybe_pause_protocol()

@@ -19,7 +19,8 @@ from typing import TYPE_CHECKING, Any, Final
 
 from simpy.events import NORMAL
 
-from foundation_lab.simulation.kernel.event_queue import PRIORITIZED, PRIORITY
+from foundation_lab.simulation.kernel import lowlevel
+from foundation_lab.simulation.kernel.event_queue import PRIORITIZED
 from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.virtual_runtime.real_io.peers import Peers
 
@@ -155,7 +156,7 @@ class Poller:
 
     def wake(self) -> None:
         """Poll at this instant, because code may have used files between two runs."""
-        entry, now = self._entry, self._sim._now
+        entry, now = self._entry, self._sim.now
         if self._watches and (entry is None or entry.time != now):
             self._schedule(now)
 
@@ -228,21 +229,22 @@ class Poller:
             if not self._is_busy():
                 self._wait()
         finally:  # also after an exception of a signal handler
-            upcoming, last = sim.peek(), sim._queue.prioritized
-            is_last = last and not self._is_busy()
-            self._schedule(upcoming, last[0][0] // PRIORITY + NORMAL if is_last else NORMAL)
+            upcoming, last = sim.peek(), lowlevel.custom_priority(sim)
+            self._schedule(upcoming, NORMAL if last is None or self._is_busy() else last)
 
     def _is_busy(self) -> bool:
         """Return whether steps are due, other than those for the end of the instant."""
         sim = self._sim
-        return bool(sim._ready) or any(entry is not PRIORITIZED for entry in tuple(sim._urgent))
+        if lowlevel.ready_entries(sim):
+            return True
+        return any(entry is not PRIORITIZED for entry in lowlevel.due_entries(sim))
 
     def _wait(self) -> None:
         """Wait in real time until a watch is ready, or the clock may advance."""
         sim = self._sim
-        step = sim.peek() - sim._now
-        if self._step != (sim._now, step):
-            self._step, self._lead = (sim._now, step), step
+        step = sim.peek() - sim.now
+        if self._step != (sim.now, step):
+            self._step, self._lead = (sim.now, step), step
         watched = (file for watch in self._watches for file in watch.files())
         files = [file for file in watched if not self.peers.is_in_memory(file)]
         last_grace = PATIENCE if self.peers.has_started_processes else LAST_GRACE

@@ -21,6 +21,7 @@ from math import inf
 from typing import TYPE_CHECKING, Any, Final
 
 from foundation_lab.errors import DoubtfulRuntimeWarning, warn
+from foundation_lab.simulation.kernel import lowlevel
 from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.telemetry.real_threads import acquire_really, new_lock
 from foundation_lab.units.instants import reached
@@ -246,7 +247,9 @@ class RealThreads(Grace):
             has_events = self.sim.peek() < inf
             has_more_work = has_events or (loop is not None and bool(loop.pending_tasks()))
             self._set_timer(self._next_deadline(include_daemons=has_more_work))
-            self._give_up_on_stuck_threads(is_urgent=self.sim.peek() < inf and not self.sim._ready)
+            self._give_up_on_stuck_threads(
+                is_urgent=self.sim.peek() < inf and not lowlevel.ready_entries(self.sim)
+            )
         if not self._members():
             self._stop_watching()
 

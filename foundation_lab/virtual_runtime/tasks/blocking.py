@@ -11,13 +11,12 @@ import socket
 import sys
 from contextlib import contextmanager
 from functools import wraps
-from heapq import heappop
 from math import inf
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from simpy.core import StopSimulation
 
-from foundation_lab.simulation.kernel.events import GONE, Event
+from foundation_lab.simulation.kernel import lowlevel
 from foundation_lab.simulation.kernel.process import Process
 from foundation_lab.simulation.kernel.waiting import describe_event
 from foundation_lab.simulation.parallel_runs import turns
@@ -46,13 +45,13 @@ def block_the_loop(sim: Simulation, event: Any) -> Any:
         DeadlockError: Only event loops could trigger the event.
         BaseException: The exception of a failed event.
     """
-    active, late, ending = sim._active_proc, [], None
+    active, late, ending = sim.active_process, [], None
     coroutines = sim.coroutines
     before, coroutines.loops_are_blocked = coroutines.loops_are_blocked, True
     try:
-        while event._waiter is not GONE:
-            if _next_is_of_a_loop(sim):
-                late.append(sim._ready.popleft() if sim._ready else heappop(sim._later)[2])
+        while not lowlevel.is_done(event):
+            if (callback := lowlevel.take_next(sim, is_of_a_loop)) is not None:
+                late.append(callback)
                 continue
             if sim.peek() == inf:
                 blocker = "the event loop" if active is None else f"the task {active.name!r}"
@@ -63,10 +62,11 @@ def block_the_loop(sim: Simulation, event: Any) -> Any:
             except StopSimulation as stop:
                 ending = stop
     finally:
-        sim._ready.extendleft(reversed(late))
-        if ending is not None:
-            sim._urgent.appendleft(_end_of_the_run(sim, ending))
-        sim._active_proc = active
+        for callback in reversed(late):
+            lowlevel.line_up(sim, callback, first=True)
+        if ending is not None:  # end the run once more
+            lowlevel.interject(sim, [StopSimulation.callback], *ending.args[:1])
+        lowlevel.switch_to(sim, active)
         coroutines.loops_are_blocked = before
     if not event.ok:
         event.defused = True
@@ -74,27 +74,11 @@ def block_the_loop(sim: Simulation, event: Any) -> Any:
     return event.value
 
 
-def _next_is_of_a_loop(sim: Simulation) -> bool:
-    """Return whether the next queue entry is a callback of an event loop."""
-    sim.peek()  # removes cancelled events
-    if sim._ready:
-        return is_of_a_loop(sim._ready[0])
-    return not sim._urgent and bool(sim._later) and is_of_a_loop(sim._later[0][2])
-
-
 def is_of_a_loop(place: Any) -> bool:
     """Return whether a queue entry is a callback of an event loop."""
     is_handle = place.__class__ in {SoonHandle, TimerHandle}
-    loop = place._loop if is_handle else getattr(getattr(place, "_waiter", None), "__self__", None)
+    loop = place._loop if is_handle else getattr(lowlevel.waiter_of(place), "__self__", None)
     return bool(getattr(loop, "_is_held_up_by_blocking", False))
-
-
-def _end_of_the_run(sim: Simulation, ending: StopSimulation) -> Event:
-    """Return an event that ends the run once more."""
-    again = Event(sim)
-    again._value = ending.args[0] if ending.args else None
-    again._waiter = [StopSimulation.callback]
-    return again
 
 
 # -- Running loop of a thread ----------------------------------------------------------------------

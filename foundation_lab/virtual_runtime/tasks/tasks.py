@@ -72,7 +72,7 @@ class TaskEmitter(weakref.ref[Any]):
     def of(cls, owner: Any, loop: VirtualLoop, name: str) -> Self:
         """Return the emitter of a task or a server, with the context of its starter."""
         emitter = cls(owner)
-        starter: Any = loop.sim._active_proc
+        starter: Any = loop.sim.active_process
         if starter.__class__ is cls:
             emitter._context = starter._context
         else:

@@ -20,10 +20,11 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 from weakref import WeakSet
 
+from foundation_lab.simulation.kernel import lowlevel
+from foundation_lab.simulation.kernel.kill_owned import end_process
 from foundation_lab.simulation.kernel.process import ABANDONED
 from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.simulation.kernel.waiting import DescribedWait, trigger
-from foundation_lab.simulation.kill_owned import end_process
 from foundation_lab.virtual_runtime.asyncio_loop.loop import VirtualLoop
 from foundation_lab.virtual_runtime.patching.patches import replaced
 from foundation_lab.virtual_runtime.real_io.peers import Socket
@@ -53,14 +54,14 @@ _IN_A_SERVER: Final = socketserver.BaseServer.serve_forever.__code__
 
 def freeze_thread(scheduler: ThreadScheduler, process: Any, thread: Any) -> None:
     """End the process of a thread; the running thread must wait next, and then ends."""
-    sim, body = scheduler.sim, process._generator
+    sim, body = scheduler.sim, process.generator
     keep_forever(body)
     del scheduler._processes[process]
     scheduler._lasting.pop(process, None)
     if body is scheduler.running_body:
         Timer(sim, sim.now, partial(end_process, sim, process), first=True)
     else:
-        leave_queues(process._target, body.frames())
+        leave_queues(lowlevel.awaited_by(process), body.frames())
         end_process(sim, process)
     if thread is not None:
         trigger(scheduler.end_of(thread))

@@ -17,8 +17,7 @@ from itertools import pairwise
 from math import inf
 from typing import TYPE_CHECKING, Any, Final
 
-from simpy.events import PENDING
-
+from foundation_lab.simulation.kernel import lowlevel
 from foundation_lab.simulation.kernel.finalizers import is_finalizing
 from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.simulation.kernel.waiting import trigger
@@ -165,8 +164,8 @@ class ParkedThread:
     ) -> None:
         self.thread = thread
         self._run_alone = run_alone
-        self.body: ThreadBody = process._generator
-        self.wait: EndlessWait = process._target
+        self.body: ThreadBody = process.generator
+        self.wait: EndlessWait = lowlevel.awaited_by(process)
         self.home = _here()
         self.is_outside = self.is_stranded = False
         if isinstance(self.wait, EndlessWatch):
@@ -193,7 +192,7 @@ class ParkedThread:
         """
         if self.wait.triggered and not self.is_stranded and has_a_new_job(self.body):
             frames = self.body.frames()
-            self.wait._value = PENDING
+            lowlevel.mark_pending(self.wait)
             _waiter_in(frames)._waiters.append((self.wait, self.body.ident))
             awaited_condition(frames)._waiters.append(_waiter_in(frames))
 

@@ -19,11 +19,11 @@ import sys
 import threading
 from collections import Counter, deque
 from contextlib import ExitStack, suppress
-from heapq import heapify, heappush
 from types import ModuleType
 from typing import TYPE_CHECKING, Any, Final
 
 from foundation_lab._user_code.own_code import PRODUCT
+from foundation_lab.simulation.kernel import lowlevel
 from foundation_lab.simulation.kernel.waiting import DescribedWait, trigger
 from foundation_lab.virtual_runtime.asyncio_loop.loop import Idle, VirtualLoop
 from foundation_lab.virtual_runtime.real_io.poller import RealWait, poller_of
@@ -34,7 +34,6 @@ from foundation_lab.virtual_runtime.threads.locks import VirtualLock
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
-    from foundation_lab.simulation.kernel.event_queue import Entry
 
 MOST_PAUSED: Final = 64
 """Number of loops that stay paused. Each keeps its memory and files, so the others are stopped."""
@@ -54,7 +53,7 @@ def can_be_paused(process: Any) -> bool:
 
     A callback that blocks on a queue or a socket would keep its place there, ahead of live threads.
     """
-    body, target = process._generator, process._target
+    body, target = process.generator, lowlevel.awaited_by(process)
     if not (process.is_alive and process.daemon) or body.loop is None or body.program is not None:
         return False
     return (
@@ -68,7 +67,7 @@ def worth_keeping(processes: list[Any], most: int = MOST_PAUSED) -> list[Any]:
     """Return up to `most` threads; a leak recurs, so the oldest of the commonest origin go."""
     kept = list(processes)
     while len(kept) > most:
-        origins = [each._generator.origin for each in kept]
+        origins = [each.generator.origin for each in kept]
         ((commonest, _),) = Counter(origins).most_common(1)
         del kept[origins.index(commonest)]
     return kept
@@ -102,7 +101,7 @@ class PausedLoop:
         self._resume_before("call_soon_threadsafe")
         # Tests that do not use the thread must not find it in any list.
         mark_as_ended(thread)
-        del self._sim._living[body.process]
+        lowlevel.set_hidden(body.process, hidden=True)
         body.scheduler.paused[body] = self
 
     def is_needed(self) -> bool:
@@ -124,7 +123,7 @@ class PausedLoop:
         if self._body.scheduler.paused.get(self._body) is not self:
             return
         del self._body.scheduler.paused[self._body]
-        self._sim._living[self._body.process] = None
+        lowlevel.set_hidden(self._body.process, hidden=False)
         threading._active[self.ident] = self.thread  # type: ignore[attr-defined]
         with suppress(ValueError):
             leftovers.LEFTOVERS.remove(self._leftover)
@@ -133,25 +132,17 @@ class PausedLoop:
 
     def _pause_virtual_loop(self) -> list[Any]:
         """Take the loop's timers out of the simulation, and return them."""
-        later, timers = self._sim._later, self._loop.scheduled_handles()
+        timers = self._loop.scheduled_handles()
         own = set(map(id, timers))
-        self._undo.callback(self._restore, sorted(each for each in later if id(each[2]) in own))
-        later[:] = [each for each in later if id(each[2]) not in own]
-        heapify(later)
+        taken = lowlevel.take_later(self._sim, lambda entry: id(entry) in own)
+        self._undo.callback(lowlevel.put_back, self._sim, taken)
         self._resume_before("_line_up")
         self._resume_before("_schedule")
         return list(timers)
 
-    def _restore(self, entries: list[Entry]) -> None:
-        for time, rank, timer in entries:
-            if time > self._sim.now:
-                heappush(self._sim._later, (time, rank, timer))
-            else:
-                self._sim._ready.append(timer)
-
     def _pause_real_loop(self) -> list[Any]:
         """Replace the loop's wait by one that neither moves nor holds the clock; return timers."""
-        target, poller = self._body.process._target, poller_of(self._sim)
+        target, poller = lowlevel.awaited_by(self._body.process), poller_of(self._sim)
         if _is_in_a_selector(target):
             target.on_abandon()
             self._undo.callback(trigger, target)

@@ -16,6 +16,7 @@ from greenlet import GreenletExit, getcurrent
 
 from foundation_lab.errors import DeadlockError
 from foundation_lab.simulation.disturbances import TURN
+from foundation_lab.simulation.kernel import lowlevel
 from foundation_lab.simulation.kernel.instant_hooks import next_instant
 from foundation_lab.simulation.kernel.process import MainProgramError, Process
 from foundation_lab.simulation.kernel.timer import Timer
@@ -239,7 +240,7 @@ class ThreadScheduler:
         elif body.program is not None and self.sim.disturber is not None:
             body.program.offer_crash_before_wait(target)
         body.loop = asyncio._get_running_loop()
-        body.before_wait = self.sim, body.process, self.sim._active_proc, self.sim.coroutines.loop
+        body.before_wait = self.sim, body.process, self.sim.active_process, self.sim.coroutines.loop
         running = suspend_running_loop()
         try:
             value = body.suspend(target)
@@ -278,7 +279,7 @@ class ThreadScheduler:
 
     def is_alive(self, ident: object) -> bool:
         """Return whether an identifier is that of the main program or of a living thread."""
-        living: list[Any] = [each._generator for each in tuple(self._processes) if each.is_alive]
+        living: list[Any] = [each.generator for each in tuple(self._processes) if each.is_alive]
         return ident == self.main_ident or any(body.ident == ident for body in living)
 
     def is_here(self) -> bool:
@@ -351,7 +352,7 @@ class ThreadScheduler:
         program = None if body is None else body.program
         if body is not None and program is None:
             return True
-        bodies: Iterable[object] = (process._generator for process in self._processes)
+        bodies: Iterable[object] = (process.generator for process in self._processes)
         return any(one is not body and getattr(one, "program", None) is program for one in bodies)
 
     def report_running(self, body: ThreadBody) -> None:
@@ -376,7 +377,10 @@ class ThreadScheduler:
             process.name
             for process, thread in self._processes.items()
             if self._is_abandoned and self._is_awaited(process)
-            if not (thread in pools._threads_queues and isinstance(process._target, EndlessWait))
+            if not (
+                thread in pools._threads_queues
+                and isinstance(lowlevel.awaited_by(process), EndlessWait)
+            )
         ]
 
     def _stop_listening(self) -> None:
@@ -433,7 +437,7 @@ class ThreadScheduler:
             self._pass_instant(self.sim.now)
 
     def _has_a_busy_loop(self, process: Any) -> bool:
-        is_settled = process in self._lasting or process._generator in self.paused
+        is_settled = process in self._lasting or process.generator in self.paused
         return not is_settled and can_be_paused(process) and not _is_idle(process)
 
     def _pass_instant(self, time: float) -> None:
@@ -529,7 +533,7 @@ class ThreadScheduler:
         self.is_ending = False
         for _ in range(LAST_TURNS):
             for process in filter(_is_held_after_earlier_blocks, daemons):
-                trigger(process._target)
+                trigger(lowlevel.awaited_by(process))
             self.block(0.0)
 
     def _end_threads(self, run_alone: Callable[..., None]) -> None:
@@ -537,14 +541,14 @@ class ThreadScheduler:
         self._busy_loops = []
         present: dict[Any, Any] = self._processes.copy()
         for process, thread in present.items():
-            process._generator.has_outlived_a_block = True
+            process.generator.has_outlived_a_block = True
             if process.is_alive and process not in kept:
                 parked_threads.ParkedThread(process, thread, run_alone)
         parked_threads.stop_needless(self)
         held_locks.forget_released()
         for process in paused:  # last, because the clean-up code above may have used the loops
-            if process._generator not in self.paused:
-                PausedLoop(process._generator, present[process])
+            if process.generator not in self.paused:
+                PausedLoop(process.generator, present[process])
         for pool in self.pools:  # a pool that outlives the block must start new threads then
             pool._threads.intersection_update(map(self._processes.get, kept))
             pool._idle_semaphore = threading.Semaphore(0)
@@ -594,7 +598,7 @@ class ThreadScheduler:
 
     def _can_be_parked(self, process: Any) -> bool:
         """Return whether a thread is a daemon that waits for work, and can do it on any clock."""
-        body, wait = process._generator, process._target
+        body, wait = process.generator, lowlevel.awaited_by(process)
         if not (process.is_alive and process.daemon and isinstance(wait, EndlessWait)):
             return False
         if isinstance(wait, EndlessWatch):
@@ -623,7 +627,7 @@ class ThreadScheduler:
         A daemon never cleans up, as at the exit of Python. After a test no thread does, because
         the mocks are gone: a ``finally`` block that deletes a file would delete the real one.
         """
-        body, thread = process._generator, self._processes[process]
+        body, thread = process.generator, self._processes[process]
         ENDED.append(process.name)
         if body in self.paused:
             self.paused[body].resume()
@@ -643,13 +647,13 @@ class ThreadScheduler:
     def _unwind(self, process: Any) -> None:
         """Raise `GreenletExit` in a thread, and close its event loop."""
         self._refusals = 0
-        begun = process._generator._begun
+        begun = process.generator._begun
         # A thread that has not begun may be meant to run any loop that has not run yet.
         loops = [
             one for one in loops_of(self.sim) if one.is_running() or not (begun or one.has_run)
         ]
-        if process._generator.loop is not None:
-            freezing.keep_forever(asyncio.all_tasks(process._generator.loop))
+        if process.generator.loop is not None:
+            freezing.keep_forever(asyncio.all_tasks(process.generator.loop))
         process.deliver(GreenletExit())
         self._processes.pop(process, None)  # it may have been abandoned
         for loop in loops:
@@ -660,7 +664,7 @@ class ThreadScheduler:
 def _outliving_threads() -> Iterator[Any]:
     """Yield the bodies of all threads that wait for a later block."""
     yield from (each.body for each in parked_threads.PARKED.values())
-    yield from (each._generator for kept in _SCHEDULERS.values() for each in kept._processes)
+    yield from (each.generator for kept in _SCHEDULERS.values() for each in kept._processes)
 
 
 def _shut_down_pool_of(thread: threading.Thread | None) -> None:
@@ -683,26 +687,28 @@ def _runs_no_job(worker: ThreadBody) -> bool:
 
 def _is_idle(process: Process) -> bool:
     """Return whether a thread is a daemon that waits for work, with no timeout or timer."""
-    target = process._target
+    target = lowlevel.awaited_by(process)
     is_idle_loop = isinstance(target, Idle) and not target.loop.scheduled_handles()
     return process.is_alive and process.daemon and (is_idle_loop or type(target) is EndlessWait)
 
 
 def _is_held_after_earlier_blocks(process: Any) -> bool:
     """Return whether a search holds up a thread that is older than the block."""
-    is_held = process.is_alive and getattr(process._target, "description", None) == TURN
-    return bool(is_held and process._generator.has_outlived_a_block)
+    is_held = (
+        process.is_alive and getattr(lowlevel.awaited_by(process), "description", None) == TURN
+    )
+    return bool(is_held and process.generator.has_outlived_a_block)
 
 
 def _has_input(process: Process) -> bool:
     """Return whether a thread is a listener whose wait is over."""
-    wait = process._target
+    wait = lowlevel.awaited_by(process)
     return isinstance(wait, EndlessWatch) and wait.poll()
 
 
 def _awaits_a_lock(process: Process) -> bool:
     """Return whether a thread waits without a timeout, not for a file, and so far in vain."""
-    wait = process._target
+    wait = lowlevel.awaited_by(process)
     if isinstance(wait, EndlessWatch):
         return not (wait.files or wait.poll())
     return isinstance(wait, EndlessWait) and not wait.triggered

@@ -174,7 +174,7 @@ class _LoggingWatch(SlotWatch):
                 return
             if sized._capacity != usage._capacity:
                 usage.resize(sized._capacity)
-            number, now, process = next(numbers), sim._now, sim._active_proc
+            number, now, process = next(numbers), sim.now, sim.active_process
             emitter = process if type(process) is Process else sim.telemetry.running
             waiting[request] = number, now, None, action
             logged[number] = now, emitter.cause
@@ -189,14 +189,14 @@ class _LoggingWatch(SlotWatch):
         add_wait, numbers = usage.adding(GRANTED), self._numbers
 
         def grant(request: Any) -> None:
-            now = sim._now
+            now = sim.now
             if withdrawn and request not in waiting:  # it may continue an earlier wait
                 self._requested(request)
             if request in waiting:
                 number, asked, _, _ = waiting.pop(request)
                 since, event = logged_waits.pop(number)
             else:
-                number, asked, since, process = next(numbers), now, now, sim._active_proc
+                number, asked, since, process = next(numbers), now, now, sim.active_process
                 event = (process if type(process) is Process else sim.telemetry.running).cause
             plain_append(users, request)
             if sized._capacity != usage._capacity:
@@ -228,7 +228,7 @@ class _LoggingWatch(SlotWatch):
         sim, sized, add_hold = self._sim, self._sized, usage.adding(HOLDING)
 
         def remove(request: Any) -> None:
-            hold, now, process = holding.get(request), sim._now, sim._active_proc
+            hold, now, process = holding.get(request), sim.now, sim.active_process
             # A grant of this instant may have come too late for its process.
             if hold is None or hold[1] == now or type(process) is not Process:
                 remove_by_events(request)

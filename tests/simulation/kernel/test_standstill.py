@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING, Any
 import pytest
 import simpy
 
-from foundation_lab.faults.impairments import Standstill
 from foundation_lab.simulation.engine import Simulation
+from foundation_lab.simulation.kernel.standstill import Standstill
 
 if TYPE_CHECKING:
     from collections.abc import Generator
