@@ -19,7 +19,6 @@ from foundation_lab.scenario.checks.warnings import scenario_warnings
 from foundation_lab.scenario.inline import is_inline
 from foundation_lab.scenario.model import Scenario
 from foundation_lab.scenario.override_values import Overrides, override_texts
-from foundation_lab.scenario.partial_checks import further_problems
 from foundation_lab.scenario.replicas import with_replica_sets
 from foundation_lab.scenario.sections.base.table_section import (
     Content,
@@ -131,7 +130,6 @@ def scenario_of(document: Document, overrides: Sequence[str] = ()) -> Scenario:
         overrides=overrides,
         expand=with_replica_sets,
         convert=with_times_as_seconds,
-        further=further_problems,
         schema_file=shipped("scenarios") / "scenario.schema.json",
     )
     if scenario.objectives:

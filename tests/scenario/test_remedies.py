@@ -190,32 +190,6 @@ def test_unknown_kind_of_schedule_names_the_arrivals_that_suit_it() -> None:
     assert {"spikes", "on_off", "timestamps"} <= set(problem.known)
 
 
-def test_wrong_references_are_reported_together_with_invalid_values() -> None:
-    found = problems(
-        BREAKER,
-        "services.db.kind=database",
-        "services.front={kind: load_balancer, hosts: [db, dbb], panic_threshold: 2}",
-        "workloads.web={arrivals: {kind: cron}, call: [cash, db]}",
-        "workloads.app={arrivals: {kind: poisson, rate: 1}, call: [payments]}",
-        "objectives[0]={client: shop, metric: speed, at_most: 1}",
-        "faults[0]={kind: outage, service: db, start: soon}",
-        "faults[1]={kind: outage, service: payments, start: 1}",
-        "faults[2]={kind: outage, node: lab, start: 1}",
-    )
-    assert sorted(problem.path for problem in found) == [
-        "faults[0].start",
-        "faults[1].service",
-        "objectives[0].client",
-        "objectives[0].metric",
-        "services.db.kind",
-        "services.front.hosts[1]",
-        "services.front.panic_threshold",
-        "workloads.app.call[0]",
-        "workloads.web.arrivals.kind",
-        "workloads.web.call[0]",
-    ]
-
-
 @pytest.mark.parametrize("section", ["services", "workloads", "nodes", "faults", "agents"])
 @pytest.mark.parametrize("value", ["3", "[[db]]"])
 def test_malformed_section_causes_no_messages_about_others(section: str, value: str) -> None:

@@ -55,7 +55,6 @@ def validated(
     overrides: Sequence[str] = (),
     expand: Callable[[Document], Document] | None = None,
     convert: Callable[[Data], Data] | None = None,
-    further: Callable[[Data, ValidationError], Sequence[tuple[DataPath, str]]] | None = None,
     schema_file: pathlib.Path | None = None,
 ) -> M:
     """Return a document as a validated model.
@@ -64,8 +63,8 @@ def validated(
     number is valid where the model has a float, and a list where it has a tuple.
 
     Before the validation, `expand` writes out short forms, and `convert` replaces values. If the
-    data is invalid, `further` returns the path and message of more problems to report, and the
-    valid keys come from `schema_file`. That saves generating the JSON Schema of a large model.
+    data is invalid, the valid keys come from `schema_file`. That saves generating the JSON Schema
+    of a large model.
 
     Raises:
         InvalidFile: The document or one of the `overrides` is invalid; the exception has all
@@ -83,8 +82,7 @@ def validated(
     try:
         loaded = model.model_validate_json(json.dumps(data), strict=True)
     except ValidationError as error:
-        more = () if further is None else further(data, error)
-        wrong = explain(error, _schema_of(model, schema_file), data, document.place, more)
+        wrong = explain(error, _schema_of(model, schema_file), data, document.place)
         raise InvalidFile(*wrong, *refused) from None
     if refused:
         raise InvalidFile(*refused)

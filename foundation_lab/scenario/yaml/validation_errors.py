@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
 from types import UnionType
 from typing import Any, cast
@@ -30,7 +30,6 @@ def explain(
     schema: dict[str, Any],
     data: Data,
     locate: Callable[[DataPath, bool], Place],
-    further: Iterable[tuple[DataPath, str]] = (),
 ) -> tuple[Problem, ...]:
     """Return the validation errors of a model as problems, in the order of the file.
 
@@ -44,18 +43,11 @@ def explain(
         data: The validated data.
         locate: Returns the position of the value at a path or, if the second argument is true, of
             its key; for a path that does not exist, the position of the enclosing value.
-        further: Paths and messages of more problems; those of an invalid value are left out.
     """
     findings = [
         finding
         for each in error.errors(include_url=False)
         for finding in _findings(each, data, schema)
-    ]
-    invalid = {finding.path for finding in findings}
-    findings += [
-        _Finding(path, shortened(value_at(data, path)), message)
-        for path, message in further
-        if path not in invalid
     ]
     problems = [
         Problem.at(
