@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 import plotly.graph_objects as go
 
-from foundation_lab.charts.plotly.templates import initial_template, is_dark, recolour, theme_of
+from foundation_lab.charts.plotly.templates import TEMPLATE, theme_of
 from foundation_lab.charts.plotly.theme import notebook_style
 from foundation_lab.charts.plotly.writing import to_plotly
 from foundation_lab.charts.svg.page import picture
@@ -38,10 +38,6 @@ class Figure(go.Figure):  # type: ignore[misc]
     _chart: Chart | None = None
     _unedited: bytes = b""
     """The digest of the figure as it was made from its chart."""
-
-    def __init__(self, *arguments: Any, **options: Any) -> None:
-        super().__init__(*arguments, **options)
-        self.layout.on_change(_follow_template, "template")
 
     def svg(self) -> str:
         """Return a picture of the figure, drawn without a browser.
@@ -114,14 +110,6 @@ def _digest(figure: Figure) -> bytes:
 
 def _set_template(figure: Figure) -> None:
     """Set the first template unchecked, as plotly sets its default; a check imports all traces."""
-    template = initial_template()
     figure.layout._validate = False
-    figure.layout.template = deepcopy(template)
+    figure.layout.template = deepcopy(TEMPLATE)
     figure.layout._validate = True
-    if is_dark(template):
-        recolour(figure, dark=True)
-    figure.layout.on_change(_follow_template, "template")  # a new layout has no callbacks
-
-
-def _follow_template(layout: go.Layout, template: go.layout.Template) -> None:
-    recolour(layout.figure, dark=is_dark(template.to_plotly_json()))
