@@ -149,7 +149,6 @@ def test_marked_tests_run_in_real_time_and_failures_say_how_to_mark_them(pyteste
         dict(report.sections).get("virtual time limitations", "")
         for report in result.reprec.getfailures()
     )
-    assert "all threads share one operating system thread" in virtual
     assert "@pytest.mark.real_time" in virtual
     assert not real
     assert "because it uses the 'virtual_time' fixture" in fixture

@@ -32,7 +32,6 @@ from foundation_lab.testing.plugin.fixtures import (
 from foundation_lab.testing.plugin.imports import (
     pytest_addhooks,
     pytest_collection_finish,
-    pytest_resume_imports,
 )
 from foundation_lab.testing.plugin.options import (
     pytest_addoption,
@@ -58,7 +57,6 @@ __all__ = [
     "pytest_hide_our_frames",
     "pytest_itemcollected",
     "pytest_load_initial_conftests",
-    "pytest_resume_imports",
     "pytest_runtest_makereport",
     "pytest_runtest_protocol",
     "pytest_runtest_setup",

@@ -11,14 +11,15 @@ import pytest
 _TINY: Final = 0.01
 """The seconds that a test's reads of the clock might add up to, at one microsecond each."""
 
-IS_FAR_OFF: Final = pytest.StashKey[bool]()
-"""Whether the last failed comparison of the running test was off by more than a tiny time."""
+IS_NEAR_MISS: Final = pytest.StashKey[bool]()
+"""Whether the last failed comparison of the running test was off by at most a tiny time."""
 
 
 def pytest_assertrepr_compare(config: pytest.Config, left: object, right: object) -> None:
-    """Note whether the two sides of a failed comparison are far apart."""
+    """Note whether the two sides of a failed comparison are nearly equal times."""
     pairs = zip(_values(left), _values(right), strict=False)
-    config.stash[IS_FAR_OFF] = any(_are_far_apart(*pair) for pair in pairs)
+    gaps = [gap for pair in pairs if (gap := _seconds_between(*pair)) is not None]
+    config.stash[IS_NEAR_MISS] = bool(gaps) and max(gaps) <= _TINY
 
 
 def _values(side: Any) -> Any:
@@ -28,11 +29,11 @@ def _values(side: Any) -> Any:
     return side if type(side) in {list, tuple} else [side]
 
 
-def _are_far_apart(left: Any, right: Any) -> bool:
+def _seconds_between(left: Any, right: Any) -> float | None:
     kinds = {type(left), type(right)}  # the operators of a subclass would be the test's own code
     with suppress(TypeError, OverflowError):  # only one time has a zone, or an integer is huge
         if kinds in ({float}, {float, int}):  # two integers may be nanoseconds
-            return bool(abs(left - right) > _TINY)
+            return float(abs(left - right))
         if kinds in ({timedelta}, {datetime}):
-            return bool(abs(left - right).total_seconds() > _TINY)
-    return False
+            return float(abs(left - right).total_seconds())
+    return None

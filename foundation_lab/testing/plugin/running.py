@@ -13,7 +13,7 @@ from foundation_lab._user_code.tracebacks import chain_of, hide_our_frames
 from foundation_lab.errors import TEST_FILTERS
 from foundation_lab.testing.clocks import thread_origins
 from foundation_lab.testing.expecting.pending import Attempt, begin_attempt
-from foundation_lab.testing.plugin.comparisons import IS_FAR_OFF
+from foundation_lab.testing.plugin.comparisons import IS_NEAR_MISS
 from foundation_lab.testing.plugin.doubts import Doubted
 from foundation_lab.testing.plugin.long_tracebacks import put_reason_first
 from foundation_lab.testing.pytest_runs.internals import why_no_rounds
@@ -137,7 +137,7 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
     if _REFUSAL in item.stash:
         pytest.fail(item.stash[_REFUSAL], pytrace=False)
     TEST_FILTERS[:] = [warnings.filters]
-    item.config.stash[IS_FAR_OFF] = False
+    item.config.stash[IS_NEAR_MISS] = False
     item.stash[_ATTEMPT] = begin_attempt()
     thread_origins.begin_test(requested_fixtures(item))
     try:
@@ -165,7 +165,7 @@ def pytest_runtest_makereport(
     is_unexplained = report.failed and not isinstance(failure, Doubted)
     if is_unexplained and (bench is None or bench.run is None):  # else the plain run has passed
         report.sections.extend(_refusals(failure, report.longreprtext))
-        report.sections.extend(_limits(item, failure))
+        report.sections.extend(_limits(item))
     if bench is None:
         return report
     bench.report_count += 1
@@ -258,8 +258,8 @@ def _refusals(failure: BaseException | None, report: str) -> Iterator[tuple[str,
             return
 
 
-def _limits(item: pytest.Item, failure: BaseException | None) -> Iterator[tuple[str, str]]:
-    """Yield the limits of virtual time that may explain a failure."""
+def _limits(item: pytest.Item) -> Iterator[tuple[str, str]]:
+    """Yield the sections on virtual time, and on the threads that earlier tests left behind."""
     is_unchanged = item.config.getoption("--lab-virtual") and not (
         uses_simulation(item) or asks_for_real_time(item)
     )
@@ -271,11 +271,10 @@ def _limits(item: pytest.Item, failure: BaseException | None) -> Iterator[tuple[
     if not is_virtual_time:
         yield from (("threads of earlier tests", line) for line in describe_leftovers())
         return
-    test = getattr(item, "function", None)
-    is_far_off = item.config.stash.get(IS_FAR_OFF, False)
+    is_near_miss = item.config.stash.get(IS_NEAR_MISS, False)
     yield (
         "virtual time limitations",
-        describe_limits(test, failure, is_unchanged=is_unchanged, is_far_off=is_far_off),
+        describe_limits(is_unchanged=is_unchanged, is_near_miss=is_near_miss),
     )
 
 

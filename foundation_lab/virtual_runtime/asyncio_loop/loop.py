@@ -55,7 +55,6 @@ from foundation_lab.virtual_runtime.asyncio_loop.executor import (
 )
 from foundation_lab.virtual_runtime.clocks.clock import READS_AT_ONCE, clock_of
 from foundation_lab.virtual_runtime.clocks.readings import Exact, Lateness
-from foundation_lab.virtual_runtime.limits import MET, Limit
 from foundation_lab.virtual_runtime.network.memory import (
     NO_SERVER,
     network_of,
@@ -625,7 +624,6 @@ class VirtualLoop(_Loop):
 
         factory = encrypted if options.get("ssl") else protocol_factory
         port = int(port or 0) or (next(poller.ports) if self.apart else 0)
-        MET.add(Limit.MEMORY_SERVERS)
         server = self.network.serve(self, factory, hosts, port)
         if options.get("start_serving", True):
             await server.start_serving()

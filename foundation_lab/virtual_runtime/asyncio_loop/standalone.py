@@ -25,7 +25,6 @@ from foundation_lab.simulation.kernel import lowlevel
 from foundation_lab.units.instants import passed
 from foundation_lab.virtual_runtime.asyncio_loop.loop import END_OF_SLEEP, Idle, VirtualLoop
 from foundation_lab.virtual_runtime.clocks.kept_times import UPTIMES
-from foundation_lab.virtual_runtime.limits import MET, Limit
 from foundation_lab.virtual_runtime.real_io.system import PolledSelector
 from foundation_lab.virtual_runtime.tasks.handles import SleepingTasks, SoonHandle, TimerHandle
 
@@ -319,7 +318,6 @@ class StandaloneLoop(VirtualLoop):
 
     def _move_timers_to_another_clock(self) -> None:
         """Take the timers that were set before the clock was replaced out of the simulation."""
-        MET.add(Limit.LOOP_TIME)
         offset = self._now() - self.sim.now
         later = lowlevel.later_entries(self.sim)
         for _, _, timer in sorted(entry for entry in later if self._is_timer(entry[2])):

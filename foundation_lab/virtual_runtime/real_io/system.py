@@ -12,7 +12,6 @@ import selectors
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
-from foundation_lab.virtual_runtime.limits import MET, Limit
 from foundation_lab.virtual_runtime.real_io.poller import Grace, RealWait, poller_of
 
 if TYPE_CHECKING:
@@ -26,13 +25,11 @@ else:
 async def start_child(loop: Any, *args: Any, **options: Any) -> Any:
     """Start a child process, whose end the poller detects; return its transport."""
     if os.name != "posix":
-        MET.add(Limit.WINDOWS_PROCESSES)
         message = (
             "The virtual event loop cannot start subprocesses on Windows. Use subprocess.run "
             "instead."
         )
         raise NotImplementedError(message)
-    MET.add(Limit.PROCESSES)
     started, poller, hold = loop.create_future(), poller_of(loop.sim), Grace()
     kind = vars(asyncio.unix_events)["_UnixSubprocessTransport"]
     transport = kind(loop, *args, waiter=started, **options)

@@ -28,7 +28,6 @@ from foundation_lab.units.instants import passed
 from foundation_lab.virtual_runtime.asyncio_loop.loop import END_OF_SLEEP
 from foundation_lab.virtual_runtime.asyncio_loop.standalone import StandaloneLoop
 from foundation_lab.virtual_runtime.clocks.clock import VirtualClock
-from foundation_lab.virtual_runtime.limits import MET, Limit
 from foundation_lab.virtual_runtime.patching.patches import Patch, replaced, undone_by
 from foundation_lab.virtual_runtime.threads.line_count import LineCount
 from foundation_lab.virtual_runtime.threads.locks import VirtualLock, ident_of_running
@@ -198,7 +197,6 @@ class _Polls:
 
     def begin_pause(self, waits: Waits) -> float:
         """Count a pause, unless another caller has begun one at this instant; return its length."""
-        MET.add(Limit.POLLING)
         end = waits.sim.now + PAUSE
         self._pauses += end != self._end_of_pause
         self._end_of_pause = end

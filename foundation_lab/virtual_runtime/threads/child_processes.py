@@ -16,7 +16,6 @@ from multiprocessing.synchronize import Condition, Lock, RLock, SemLock
 from subprocess import Popen, TimeoutExpired
 from typing import Any, Final
 
-from foundation_lab.virtual_runtime.limits import MET, Limit
 from foundation_lab.virtual_runtime.patching.patches import Patch, StoredMethod
 from foundation_lab.virtual_runtime.real_io.poller import Grace, RealWait
 from foundation_lab.virtual_runtime.threads import windows_processes as windows
@@ -83,7 +82,6 @@ def terminate_pool(thread: Any) -> bool:
 
 def _spawn(waits: Waits, real: Any, *args: Any, **options: Any) -> Any:
     """Start a process, which may write to any file, also through processes that it starts."""
-    MET.add(Limit.PROCESSES)
     waits.poller.peers.has_started_processes = True
     return real(*args, **options)
 

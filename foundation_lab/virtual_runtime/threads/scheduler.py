@@ -22,7 +22,6 @@ from foundation_lab.simulation.kernel.process import MainProgramError, Process
 from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.simulation.kernel.waiting import describe_event, trigger
 from foundation_lab.virtual_runtime.asyncio_loop.loop import Idle
-from foundation_lab.virtual_runtime.limits import MET, Limit
 from foundation_lab.virtual_runtime.patching.dispatch import real
 from foundation_lab.virtual_runtime.patching.originals import running_thread
 from foundation_lab.virtual_runtime.patching.patches import replaced
@@ -328,7 +327,6 @@ class ThreadScheduler:
 
     def _run(self, body: Any, name: str, thread: Any) -> None:
         self.names[body.ident] = name
-        MET.add(Limit.THREADS)
         if self.time_slices is not None:
             self.time_slices.start()
         if thread is not None:

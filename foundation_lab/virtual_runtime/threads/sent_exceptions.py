@@ -10,7 +10,6 @@ import signal
 from collections.abc import Iterator
 from typing import Any
 
-from foundation_lab.virtual_runtime.limits import MET, Limit
 from foundation_lab.virtual_runtime.patching.originals import c_api, running_thread
 from foundation_lab.virtual_runtime.patching.patches import Patch
 from foundation_lab.virtual_runtime.patching.wrappers import in_place_of
@@ -49,8 +48,6 @@ class _SendException:
             return self._real(thread, exception)  # the main program may wait for this real thread
         if kind := _value_of(exception):
             scheduler.sent_exceptions[ident] = kind
-            if ident < FIRST_IDENT:
-                MET.add(Limit.SENT_EXCEPTION)
         else:
             scheduler.sent_exceptions.pop(ident, None)
         return 1

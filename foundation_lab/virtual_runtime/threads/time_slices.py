@@ -15,7 +15,6 @@ from traceback import walk_stack
 from typing import TYPE_CHECKING, Any, Final
 
 from foundation_lab.simulation.kernel.finalizers import is_finalizing
-from foundation_lab.virtual_runtime.limits import MET, Limit
 from foundation_lab.virtual_runtime.patching.originals import TOOLS, running_thread
 from foundation_lab.virtual_runtime.patching.patches import undone_by
 from foundation_lab.virtual_runtime.threads.system_waits import Waits
@@ -92,7 +91,6 @@ class TimeSlices(ExitStack):
 
     def _interrupt(self, waits: Waits) -> None:
         """Sleep for a slice of each thread that spins, so the clock keeps pace with real time."""
-        MET.add(Limit.TIME_SLICES)
         self._interrupted += 1
         try:
             waits.block(SLICE * self._interrupted)

@@ -7,7 +7,7 @@ import pytest
 
 from foundation_lab import Simulation
 from foundation_lab.testing import virtual_time
-from tests.testing.inner import PLUGIN, run_pytest
+from tests.testing.inner import run_pytest
 
 pytest_plugins = ["pytester"]
 
@@ -76,33 +76,3 @@ def test_a_reporter_gets_new_ids_and_real_time():
     first, second = stamps("allure_commons.utils"), stamps("allure_commons.utils")
     assert first[0] != second[0]
     assert first[1] > 0
-
-
-def test_an_interrupted_import_of_polars_harms_no_later_test(pytester, monkeypatch):
-    monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
-    pytester.makeconftest("""
-        import sys
-        import pytest
-
-        class Limit:
-            modules = 0
-
-            def find_spec(self, name, *_):
-                self.modules += name.startswith("polars.")
-                if self.modules == 40:
-                    self.modules += 1
-                    pytest.fail("Timeout")
-
-        sys.meta_path.insert(0, Limit())
-    """)
-    pytester.makepyfile("""
-        import pytest
-
-        @pytest.mark.parametrize("price", [1, 2])
-        def test_frame(sim, events, price):
-            sim.telemetry.emit("shop.sold", price=price)
-            assert events.frame("shop.sold").filter(price=price).height == 1
-    """)
-    result = pytester.runpytest_subprocess("-p", PLUGIN)
-    result.assert_outcomes(passed=1, failed=1)
-    result.stdout.fnmatch_lines(["Failed: Timeout"])
