@@ -391,11 +391,9 @@ def durations_fit(calls: pl.DataFrame) -> bool:
     return not (abs(errors) > _ROUNDING).any()
 
 
-def time_name(frame: pl.DataFrame, time: str = "time") -> str:
-    """Return the name of the time column: the given one, or that of a column in its place."""
-    if time != "time" or time in frame.columns:
-        return time
-    return next((name for name in _SUBSTITUTES if name in frame.columns), time)
+def time_name(frame: pl.DataFrame) -> str:
+    """Return the name of the time column: ``time``, or that of a column in its place."""
+    return next((name for name in ("time", *_SUBSTITUTES) if name in frame.columns), "time")
 
 
 def has_time(frame: pl.DataFrame) -> bool:
