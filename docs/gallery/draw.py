@@ -12,6 +12,7 @@ from foundation_lab import lab
 from foundation_lab.charts.plotly.figure import Figure
 from foundation_lab.recording.recording import Recording
 from foundation_lab.reporting import charts
+from foundation_lab.reporting.over_time.requests import comparison
 from foundation_lab.scenario.load import load_scenario
 
 HERE = Path(__file__).parent
@@ -60,7 +61,7 @@ def figure(path: Path) -> Figure:
             for name, run in runs.items()
         )
         return charts.plot(curves)
-    return charts.comparison(runs, title=path.stem.replace("_", " "))
+    return charts.as_figure(comparison)(runs, title=path.stem.replace("_", " "))
 
 
 if __name__ == "__main__":

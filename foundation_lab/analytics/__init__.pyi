@@ -8,7 +8,6 @@ from foundation_lab.analytics.agents.messages import (
 from foundation_lab.analytics.agents.model_calls import model_usage as model_usage
 from foundation_lab.analytics.calls.call_trees import (
     critical_path as critical_path,
-    incoming as incoming,
     requests as requests,
     self_times as self_times,
     service_map as service_map,
@@ -27,7 +26,6 @@ from foundation_lab.analytics.queueing.closed_form import (
     erlang_b as erlang_b,
     erlang_c as erlang_c,
     mg1 as mg1,
-    mm1 as mm1,
     mmc as mmc,
     processor_sharing as processor_sharing,
 )

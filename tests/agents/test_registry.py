@@ -8,14 +8,11 @@ from foundation_lab.services.service import Health
 from foundation_lab.simulation.engine import Simulation
 
 
-def test_agents_are_found_by_capability_in_order_of_registration() -> None:
+def test_agents_are_listed_in_order_of_registration() -> None:
     registry = AgentRegistry(Simulation(seed=1))
     registry.register("zoe", ["plan", "vote"])
     registry.register("adam", ["vote"])
     registry.register("mia", ["plan"])
-    assert [a.agent_id for a in registry.with_capability("vote")] == ["zoe", "adam"]
-    assert [a.agent_id for a in registry.with_capability("vote", "plan")] == ["zoe"]
-    assert registry.with_capability("fly") == []
     assert [a.agent_id for a in registry] == ["zoe", "adam", "mia"]
 
 
@@ -24,9 +21,9 @@ def test_registry_returns_state_and_health_by_id() -> None:
     registry.register("a")
     registry.register("b", start=False)
     assert registry.agent_status("a") == "idle"
-    assert registry.agent_health("a") is Health.HEALTHY
+    assert registry.get("a").health is Health.HEALTHY
     assert registry.agent_status("b") == "registered"
-    assert registry.agent_health("b") is Health.UNKNOWN
+    assert registry.get("b").health is Health.UNKNOWN
     assert registry.status == "1 idle, 1 registered"
 
 
@@ -38,7 +35,7 @@ def test_duplicate_id_raises() -> None:
     assert len(registry) == 1
 
 
-@pytest.mark.parametrize("call", ["get", "find", "agent_status", "agent_health", "unregister"])
+@pytest.mark.parametrize("call", ["get", "find", "agent_status", "unregister"])
 def test_unknown_id_error_lists_nearest_ids(call: str) -> None:
     registry = AgentRegistry(Simulation(seed=4))
     registry.register("agent_1")

@@ -79,7 +79,7 @@ def test_health_and_registration_with_a_crash() -> None:
     health = []
     for time in (1.2, 2.2, 3.2):
         team.sim.run(until=time)
-        health.append(team.registry.agent_health("agent_1").value)
+        health.append(team.registry.get("agent_1").health.value)
     assert health == ["healthy", "unhealthy", "healthy"]
     with assert_event(team.sim, "mabeam.agent.unregistered", agent_id="agent_1"):
         team.registry.unregister("agent_1")

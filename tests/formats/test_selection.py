@@ -15,6 +15,7 @@ from foundation_lab.scenario.sections.recorded_traffic.matching import traffic_o
 from foundation_lab.scenario.sections.recorded_traffic.section import ReplaySpec
 from tests.formats import random_traces
 from tests.formats.samples import write_lines
+from tests.reporting.drawn import comparison
 
 SPANS = random_traces.random_spans(3, 120)
 SIZES = Counter(span["trace"] for span in SPANS)
@@ -160,7 +161,7 @@ def test_analyses_that_count_the_calls_of_a_sample_say_so(files):
         lambda run, _: charts.plot(analytics.service_map(run.calls)).to_json(),
         lambda run, _: charts.plot(analytics.time_series(run.to_pandas("calls"), 10)).to_json(),
         lambda run, _: charts.throughput(run.calls).to_json(),
-        lambda run, whole: charts.comparison({"whole": whole, "other": run}).to_json(),
+        lambda run, whole: comparison({"whole": whole, "other": run}).to_json(),
         lambda run, _: views.playback(run).body,
         lambda run, _: views.explore(run).body,
     ],

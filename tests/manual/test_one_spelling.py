@@ -93,4 +93,4 @@ def test_other_spelling_is_noticed(text, verb):
 
 
 def test_other_functions_of_the_packages_are_allowed():
-    assert misspelt("formats.read_calls(path), charts.latency(run), lab.plot(run)") == []
+    assert misspelt("formats.read_calls(path), charts.throughput(run), lab.plot(run)") == []

@@ -12,10 +12,17 @@ import numpy as np
 
 from foundation_lab.charts.page.graphic import graphic_of
 from foundation_lab.charts.svg.page import picture
-from foundation_lab.reporting.over_time import in_report
+from foundation_lab.reporting import charts
+from foundation_lab.reporting.over_time import in_report, requests
 
-CHARTS = ["latency", "throughput", "event_rates", *in_report.CHARTS]
-"""The names of the charts that need only a recording."""
+CHARTS = {
+    "throughput": charts.throughput,
+    "event_rates": charts.event_rates,
+    **{name: charts.as_figure(draw) for name, draw in in_report.CHARTS.items()},
+}
+"""The charts that need only a recording, as functions that return a figure."""
+
+comparison = charts.as_figure(requests.comparison)
 
 BELOW_MIDDLE = 3.9
 """The pixels between the middle of a label and its baseline."""

@@ -167,7 +167,10 @@ def test_exported_notebook_is_interactive_and_follows_its_theme(page):
 def test_chart_of_an_exported_notebook_shrinks_to_the_printed_page(page):
     from nbconvert import HTMLExporter
 
-    bundles = [{"image/svg+xml": charts.latency(incident()).svg()}, {"text/html": notebook_style()}]
+    bundles = [
+        {"image/svg+xml": charts.throughput(incident()).svg()},
+        {"text/html": notebook_style()},
+    ]
     outputs = [nbformat.v4.new_output("display_data", each) for each in bundles]
     notebook = nbformat.v4.new_notebook(cells=[nbformat.v4.new_code_cell(outputs=outputs)])
     exporter = HTMLExporter(require_js_url="", mathjax_url="")
@@ -186,7 +189,7 @@ def is_bright(element):
 
 def test_picture_of_a_chart_follows_the_colour_scheme(page, tmp_path):
     path = tmp_path / "latency.svg"
-    path.write_text(charts.latency(incident()).svg(), encoding="utf-8")
+    path.write_text(charts.throughput(incident()).svg(), encoding="utf-8")
     page.goto(path.as_uri())
     for scheme in ("light", "dark"):
         page.emulate_media(color_scheme=scheme)
@@ -221,7 +224,7 @@ def test_plotly_draws_stacked_bars_and_points_on_a_logarithmic_axis_at_their_val
 
 
 def test_figure_follows_the_theme_of_jupyterlab_and_leaves_other_figures_alone(page):
-    figure = charts.latency(incident())
+    figure = charts.throughput(incident())
     outputs = [figure.to_html(full_html=False), notebook_style()]
     outputs.append(figure.to_html(full_html=False, include_plotlyjs=False))
     cell = "".join(f'<div class="jp-OutputArea-child"><div>{each}</div></div>' for each in outputs)

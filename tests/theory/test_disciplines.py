@@ -25,7 +25,7 @@ from foundation_lab import (
 )
 from foundation_lab.analytics import (
     mg1,
-    mm1,
+    mmc,
     processor_sharing,
 )
 from foundation_lab.services import Backend, ProcessorSharing
@@ -96,7 +96,7 @@ def test_mean_wait_agrees_with_the_pollaczek_khinchine_formula(shape: str) -> No
 
 
 def test_constant_service_time_halves_the_mean_wait() -> None:
-    assert mg1(0.6, 1.0, 0.0).mean_wait == pytest.approx(mm1(0.6, 1.0).mean_wait / 2)
+    assert mg1(0.6, 1.0, 0.0).mean_wait == pytest.approx(mmc(0.6, 1.0, 1).mean_wait / 2)
     assert agrees(settled(run(301, 0.6, "constant"))["wait"], mg1(0.6, 1.0, 0.0).mean_wait)
 
 

@@ -20,7 +20,6 @@ from foundation_lab.agents.protocols.majority_vote import (
     Decision,
     MajorityVote,
     NoMajority,
-    decide,
     majority,
 )
 from foundation_lab.agents.protocols.protocol import CoordinationProtocol, Poll
@@ -56,7 +55,6 @@ __all__ = [
     "Trusted",
     "TwoPhaseCommit",
     "Written",
-    "decide",
     "majority",
 ]
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections import Counter
 from typing import TYPE_CHECKING, Any, ClassVar, Final
 
 import msgspec
@@ -14,7 +13,7 @@ from foundation_lab.telemetry import Invariant, events
 from foundation_lab.units.quantities import PositiveSeconds, converts_arguments
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Generator, Mapping, Sequence
+    from collections.abc import Callable, Generator, Sequence
 
     from foundation_lab.agents.agent import Agent
     from foundation_lab.agents.network.message import Message
@@ -53,42 +52,6 @@ class Decision(msgspec.Struct, frozen=True):
     choice: str | None
     votes: int
     electorate: int
-
-
-def decide(
-    votes: Mapping[str, str], electorate: int, quorum: int, *, absent: int = 0
-) -> Decision | None:
-    """Return the outcome of a vote as soon as further votes cannot change it.
-
-    Args:
-        votes: The choices by agent id.
-        electorate: The number of agents entitled to vote.
-        quorum: The number of votes that wins: more than half of the electorate.
-        absent: The number of agents that have not voted and no longer can.
-
-    Returns:
-        The decision; ``None`` while the vote is open.
-
-    Raises:
-        ValueError: The quorum is not an absolute majority, or there are more votes than voters.
-
-    Examples:
-        >>> decide({"a": "red", "b": "red"}, electorate=3, quorum=2)
-        Decision(choice='red', votes=2, electorate=3)
-        >>> decide({"a": "red", "b": "blue"}, electorate=3, quorum=2) is None
-        True
-        >>> decide({"a": "red", "b": "blue"}, electorate=2, quorum=2)
-        Decision(choice=None, votes=1, electorate=2)
-    """
-    check_quorum(quorum, electorate)
-    remaining = electorate - len(votes) - absent
-    if remaining < 0:
-        raise ValueError(
-            f"{len(votes)} votes and {absent} absent voters exceed the electorate of {electorate}."
-        )
-    ranking = Counter(votes.values()).most_common(1)
-    leader, most = ranking[0] if ranking else (None, 0)
-    return _outcome(leader, most, remaining, electorate, quorum)
 
 
 def _outcome(

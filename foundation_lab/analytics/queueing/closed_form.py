@@ -129,27 +129,6 @@ def mmc(arrival_rate: float, service_rate: float, servers: int) -> QueueFigures:
 
 
 @explains_keywords
-def mm1(arrival_rate: float, service_rate: float) -> QueueFigures:
-    """Return the steady state of M/M/1: M/M/c with one server.
-
-    Source: Kleinrock, "Queueing Systems" volume 1 (1975): the mean number is rho / (1 - rho).
-
-    Args:
-        arrival_rate: Arrivals per second, from 0 to below `service_rate`.
-        service_rate: Services per second of the busy server, above 0.
-
-    Raises:
-        ValueError: A rate is out of range, or the queue would grow without limit.
-
-    Examples:
-        >>> queue = mm1(arrival_rate=1.0, service_rate=2.0)
-        >>> queue.utilisation, queue.mean_wait, queue.mean_time, queue.mean_number
-        (0.5, 0.5, 1.0, 1.0)
-    """
-    return mmc(arrival_rate, service_rate, servers=1)
-
-
-@explains_keywords
 def mg1(
     arrival_rate: float, mean_service: float | str | timedelta, squared_variation: float
 ) -> QueueFigures:

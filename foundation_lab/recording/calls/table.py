@@ -284,7 +284,11 @@ def requests_among(rows: pl.DataFrame) -> pl.DataFrame:
 
 
 def incoming_among(rows: pl.DataFrame) -> pl.DataFrame:
-    """Return the calls that services received; see `foundation_lab.analytics.incoming`."""
+    """Return the calls that services received, without their inner and outgoing spans.
+
+    A span is left out if its parent is in the frame and belongs to the same service, unless it has
+    the kind ``server`` or ``consumer``.
+    """
     can_be_inner = pl.col("kind").is_in(["client", "internal", "producer"])
     parents = rows.select(pl.when(can_be_inner).then("parent"), "service", inner="sequence")
     inner = (

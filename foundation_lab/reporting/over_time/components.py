@@ -61,13 +61,6 @@ def pools(recording: Recording, *, wall_clock: bool | None = None) -> Chart:
 
     If callers had to wait for a pool, a second panel shows how many were waiting. At most 4 pools
     are shown: those with the most checkouts.
-
-    Examples:
-        >>> from foundation_lab import lab
-        >>> from foundation_lab.reporting import charts
-        >>> figure = charts.pools(lab.run("first_run", until=1))
-        >>> [trace.name for trace in figure.data]
-        ['in use', 'capacity']
     """
     require_recording(recording)
     title = "Connections in use"

@@ -1,10 +1,10 @@
-"""The rates of events over time, and the metrics that were declared or imported."""
+"""The rates of events over time, and the metrics that were imported."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
 from datetime import timedelta
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 import msgspec
 import numpy as np
@@ -24,13 +24,8 @@ from foundation_lab.charts.shapes.scale import finite
 from foundation_lab.recording.manifest.schema import SAMPLE, Facts
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.texts.redaction import HIDDEN, is_shown_of_metric
-from foundation_lab.recording.time_arguments import seconds_for
 from foundation_lab.telemetry.pattern import StoredName
-from foundation_lab.units.formatting import duration_text
 from foundation_lab.units.values import NUMBER, PER_SECOND
-
-if TYPE_CHECKING:
-    from foundation_lab.telemetry.metrics import Metric
 
 MOST_SERIES: Final = MOST_LINES
 """The largest number of lines in a chart."""
@@ -85,68 +80,6 @@ def event_rates(
         curves.append(windows.rate(name, rows["time"]))
     panel = Panel("", PER_SECOND, curves, quantity="events")
     return lines(title, windows.timeline, [panel], notes=[windows.note])
-
-
-def metric(
-    recording: Recording,
-    metric: Metric,
-    *,
-    window: float | str | timedelta | None = None,
-    wall_clock: bool | None = None,
-) -> Chart:
-    """Plot a metric over time, with one line per series.
-
-    A counter is shown as its rate per second, and a histogram as its median and p99. Each point
-    covers the time since the previous one. If there are more than 10 series, only those with the
-    largest values are shown.
-
-    Args:
-        recording: The recording.
-        metric: The metric. Call it to select series, as in ``requests(outcome="error")``.
-        window: The window length, in seconds or as a string such as ``"5m"``.
-        wall_clock: Whether the time axis shows wall-clock time.
-
-    Raises:
-        ValueError: If `window` yields no points or too many, or if `wall_clock` is true and the
-            recording has no wall-clock start.
-    """
-    require_recording(recording)
-    from foundation_lab.telemetry.metrics import Counter, Histogram, Summary  # noqa: PLC0415  (slow to load)
-
-    title = shortened(str(metric))
-    timeline = Timeline.of(recording, wall_clock=wall_clock)
-    window = AxisWindows(timeline, window).grid.length
-    shown = metric
-    if isinstance(metric, Histogram):
-        shown = Summary(
-            metric.name,
-            metric.event,
-            value=metric.value,
-            by=metric.by,
-            where=metric.where,
-            selected=metric.selected,
-            quantiles=(0.5, 0.99),
-            window=window,
-        )
-    samples = recording.samples(seconds_for(recording, window)).frame(shown)
-    if samples.is_empty():
-        return empty_chart(title, "The metric has no samples in this recording.")
-    labels = samples.columns[1:-1]
-    if "quantile" in labels:
-        texts = {text: f"p{100 * float(text):g}" for text in samples["quantile"].unique()}
-        samples = samples.with_columns(pl.col("quantile").replace(texts))
-    if isinstance(metric, Counter):
-        risen = pl.col("value").diff().fill_null(pl.col("value"))
-        increase = risen.over(labels) if labels else risen
-        samples = samples.with_columns(value=increase / window)
-    series = (
-        pl.concat_str(labels, separator=", ", ignore_nulls=True) if labels else pl.lit(metric.name)
-    )
-    largest, notes = _largest(samples.with_columns(series=series), "series")
-    curves = [Curve(name, own["time"], own["value"]) for name, own in largest.items()]
-    quantity, unit = ("increase", PER_SECOND) if isinstance(metric, Counter) else ("value", NUMBER)
-    notes.append(f"every {duration_text(window)}")
-    return lines(title, timeline, [Panel("", unit, curves, quantity=quantity)], notes=notes)
 
 
 def imported_metrics(recording: Recording) -> list[Chart]:

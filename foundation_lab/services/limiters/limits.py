@@ -267,11 +267,6 @@ class Gradient2Limit:
         """Maximum number of concurrent calls."""
         return int(self.estimate)
 
-    @property
-    def long_rtt(self) -> float:
-        """Long-term average of the latency in seconds; 0 before the first call."""
-        return self._long.value
-
     def sample(
         self,
         now: float,  # noqa: ARG002  (part of the interface)

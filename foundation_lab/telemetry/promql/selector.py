@@ -10,7 +10,6 @@ from foundation_lab.telemetry.promql.expression import (
     Call,
     Expression,
     Number,
-    Operation,
     operand_text,
 )
 from foundation_lab.telemetry.promql.notation import (
@@ -182,19 +181,6 @@ class Selector(Expression):
     def absent_over_time(self, window: Duration) -> Call:
         """Return 1 while the window has no sample."""
         return Call("absent_over_time", (self.over(window),))
-
-    def anomaly_score(self, window: Duration) -> Operation:
-        """Return how far gauges are from their mean in the window, in standard deviations."""
-        return (self - self.avg_over_time(window)) / self.stddev_over_time(window)
-
-    def level_change(self, window: Duration) -> Operation:
-        """Return how far the mean of gauges has moved from that of the window before.
-
-        The unit is the standard deviation in the earlier window.
-        """
-        earlier = self.before(self.offset + seconds(window))
-        moved = self.avg_over_time(window) - earlier.avg_over_time(window)
-        return moved / earlier.stddev_over_time(window)
 
     def __str__(self) -> str:
         return f"{self._series}{_modifiers(self)}"

@@ -3,7 +3,7 @@
 import pytest
 
 from foundation_lab import Simulation
-from foundation_lab.alerting import InMemoryNotifier, PatternRule, backtest_series, query, watch
+from foundation_lab.alerting import InMemoryNotifier, PatternRule, backtest_series, watch
 from foundation_lab.alerting.on_series.evaluator import SeriesEvaluator
 from foundation_lab.alerting.on_series.rules import AlertRule, RecordingRule, RuleGroup, rule_file
 from foundation_lab.alerting.promql.parsing import parse
@@ -141,14 +141,6 @@ def test_rule_on_events_has_no_series_to_read() -> None:
     rule = PatternRule(name="Down", event="service.stopped", quiet_period=1)
     with pytest.raises(TypeError, match="'Down' requires events"):
         backtest_series([], [rule], until=0)
-
-
-def test_anomaly_score_and_level_change_are_in_standard_deviations() -> None:
-    given = [series("depth", 1, 3, 1, 3, 1, 3, 1, 3, 1, 9)]
-    score = query(DEPTH.anomaly_score("75s"), given, start=135, until=135)
-    assert score["value"].item() == pytest.approx((9 - 3.4) / 8.64**0.5)
-    change = query(DEPTH.level_change("1m"), given, start=135, until=135)
-    assert change["value"].item() == pytest.approx(3.5 - 2)
 
 
 def test_rule_with_a_negative_offset_knows_no_later_samples() -> None:

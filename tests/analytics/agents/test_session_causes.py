@@ -25,7 +25,7 @@ def test_a_recording_of_agents_stands_for_its_sessions(lossy):
         assert about_of(cells).rows.startswith(f"60 votes of agents, {failed} failed")
 
 
-@pytest.mark.parametrize("analysis", ["service_map", "incoming", "self_times"])
+@pytest.mark.parametrize("analysis", ["service_map", "self_times"])
 def test_analyses_of_trees_say_where_the_sessions_are(lossy, analysis):
     with pytest.warns(UserWarning, match=r"recording\.sessions"):
         assert getattr(analytics, analysis)(lossy[0].recording).is_empty()

@@ -7,6 +7,7 @@ import polars as pl
 import pytest
 
 from foundation_lab import analytics, formats, lab
+from foundation_lab.recording.calls.table import incoming_among
 from foundation_lab.reporting import charts
 
 NOON = datetime(2026, 3, 2, 12, tzinfo=UTC).timestamp()
@@ -201,7 +202,7 @@ def test_clock_skew_changes_neither_self_times_nor_the_critical_path(skew):
 
 def test_rate_of_a_service_counts_only_the_calls_that_it_receives(two_faults):
     calls = two_faults.calls
-    assert analytics.incoming(calls).equals(calls.filter(kind="server"))
+    assert incoming_among(calls).equals(calls.filter(kind="server"))
     by_service = lab.percentiles(two_faults, by="service").frame
     assert by_service.filter(service="cart")["count"].sum() == 600
 

@@ -15,7 +15,7 @@ from tests.analytics.kinds import KINDS
 from tests.plain_arguments import plain_arguments
 
 FORMULAS = {
-    "erlang_b", "erlang_c", "interactive_response_time", "machine_repairman", "mg1", "mm1",
+    "erlang_b", "erlang_c", "interactive_response_time", "machine_repairman", "mg1",
     "mmc", "processor_sharing",
 }  # fmt: skip
 NEED_NAMES = {"affected"}
@@ -31,7 +31,7 @@ OF_VALUES = {"batch_means", "effective_sample_size", "run_length", "warm_up"}
 
 OF_OTHER_ROWS = {
     "agent_activity", "causes", "confidence_interval", "correlate", "critical_path", "effects",
-    "incoming", "investigate", "journeys", "known_messages", "messages", "model_usage", "requests",
+    "investigate", "journeys", "known_messages", "messages", "model_usage", "requests",
     "resource_usage", "self_times", "service_map", "compare", "time_series", "worker_pools",
 }  # fmt: skip
 OF_ALL_CALLS = ANALYSES.keys() - OF_VALUES - OF_OTHER_ROWS
@@ -103,7 +103,7 @@ def warning(kind, name, by):
     if kind in ELSEWHERE and name in OF_ALL_CALLS:
         return ELSEWHERE[kind]
     lacks_requests = name == "requests" and kind not in {"agents", "own_protocol"}
-    if lacks_requests or name in {"incoming", "self_times", "service_map"}:
+    if lacks_requests or name in {"self_times", "service_map"}:
         return WITHOUT_TREES.get(kind)
     if (kind, name) == ("broker", "critical_path"):
         return "only publish messages"

@@ -102,9 +102,7 @@ OF_CALLS = {
     "littles_law": lambda f, x: f(x, horizon=(1, 3)),
     "steady_state": lambda f, x: f(x, by="service"),
     "time_series": lambda f, x: f(x, 1, by="service"),
-    "latency": lambda f, x: f(x, window=1, wall_clock=False),
     "throughput": lambda f, x: f(x, window=1, wall_clock=False),
-    "comparison": lambda f, x: f({"run": x}, window=1),
 }
 """The functions that take calls, and so a recording, too. Those without options are added below."""
 
@@ -126,10 +124,9 @@ OF_OTHER_FRAMES = {
 
 OF_EVENTS = {
     "known_messages": ("ada", 1),
-    "metric": (None,),
     **dict.fromkeys(("messages", "model_usage", "sequence_diagram", "worker_pools"), ()),
     **dict.fromkeys(("breakers", "coordination", "event_rates", "hit_ratio", "incidents"), ()),
-    **dict.fromkeys(("pools", "queue_depth", "replicas", "resource_usage", "utilisation"), ()),
+    **dict.fromkeys(("queue_depth", "resource_usage", "utilisation"), ()),
 }
 """The functions that need a recording's events, with their further arguments."""
 
@@ -443,7 +440,7 @@ def test_explore_counts_the_same_requests_in_a_frame():
 def test_calls_without_rows_are_too_few():
     nothing = slowed().to_pandas("calls")[:0]
     assert lab.investigate(nothing).status == "too few"
-    assert "No request finished" in charts.latency(nothing).layout.annotations[0].text
+    assert "No request finished" in charts.throughput(nothing).layout.annotations[0].text
 
 
 def test_the_zone_of_the_index_is_that_of_the_answer():

@@ -124,11 +124,9 @@ def test_charts_of_requests_take_the_same_selection():
     failed = run.requests.filter(pl.col("start").is_between(30, 50), outcome="error")
 
     (bars,) = charts.throughput(run, outcome="error", start=30, end=50, window=5).data
-    times = charts.latency(run, client="menus", start=30, end=50, window=5).data[0].x
 
     assert sum(
         rate * width for rate, width in zip(bars.y, bars.width, strict=True)
     ) == pytest.approx(len(failed))
-    assert 30 < min(times) < max(times) < 50
     with pytest.raises(TypeError, match="valid arguments"):
         charts.breakers(run, start=30)

@@ -187,9 +187,9 @@ def test_empty_results_of_trees_say_why_in_their_captions():
     assert "The requests only publish messages" in caption_of(path)
     assert list(about_of(path).seconds) == ["duration"]
     with pytest.warns(UserWarning, match="no service calls"):
-        calls = analytics.incoming(kinds.agents())
+        calls = analytics.self_times(kinds.agents())
     assert "This recording has agent sessions, but no service calls" in caption_of(calls)
-    assert about_of(analytics.incoming(kinds.nested())).notes == ()
+    assert about_of(analytics.self_times(kinds.nested())).notes == ()
 
 
 def test_groups_by_agent_of_messages_are_refused_with_sender_and_receiver():

@@ -18,7 +18,6 @@ BUDGET = pl.DataFrame({"time": [1.0, 2.0], "failed": [0, 1], "left": [1.0, 0.5]}
         (charts.error_budget, "result of alerting.error_budget"),
         (charts.assessment, "result of alerting.assess"),
         (charts.alert_settings, "result of alerting.assess"),
-        (charts.comparison, "dict of named runs"),
     ],
 )
 def test_chart_of_a_result_names_the_function_that_gives_it(chart, remedy):

@@ -11,7 +11,6 @@ from foundation_lab.charts.drawing.chart import RunTime
 from foundation_lab.charts.page.rulers import time_ticks
 from foundation_lab.charts.palette import BLACK, BLUE, SKY
 from foundation_lab.errors import UnknownName
-from foundation_lab.reporting import charts
 from foundation_lab.reporting.plotting import plot
 from foundation_lab.units.clock import WallClock
 from foundation_lab.units.formatting import duration_text
@@ -131,11 +130,3 @@ def test_percentiles_are_sorted_on_a_scale_that_a_zero_does_not_spoil():
     assert list(chart.marks[-1].x[:-1]) == ranked["p99"][:-1].to_list()
     assert panel.x.range[0] < 0.9 * np.nanmin(chart.marks[0].x)
     assert "values of 0 are not drawn: dispatch_jobs" in chart.notes
-
-
-def test_latency_has_a_panel_for_each_client():
-    figure = charts.latency(food_delivery())
-    highest = {trace.yaxis: np.nanmax(trace.y) for trace in figure.data if trace.name == "p50"}
-    assert [note.text for note in figure.layout.annotations][:2] == ["menus", "orders"]
-    assert highest["y"] < 50
-    assert figure.layout.title.text.startswith("The p99 of orders peaked at")

@@ -112,7 +112,7 @@ def test_bars_of_tables_have_their_values():
 @pytest.mark.parametrize(
     ("result", "words"),
     [
-        (lambda: analytics.mm1(1, 2), "50 %"),
+        (lambda: analytics.mmc(1, 2, 1), "50 %"),
         (lambda: analytics.machine_repairman(1, 1, 2), "500 ms"),
         (lambda: analytics.confidence_interval([1, 3], 0.5), "is 2, with a confidence interval"),
         (lambda: analytics.littles_law(calls([4, 6], [4, 2])), "each stayed for 3 s"),

@@ -9,7 +9,6 @@ from foundation_lab.analytics import (
     erlang_c,
     machine_repairman,
     mg1,
-    mm1,
     mmc,
     processor_sharing,
 )
@@ -53,7 +52,7 @@ def test_mmc_agrees_with_its_markov_chain(arrivals: float, servers: int, rate: f
 
 @given(arrival_rate=st.floats(0.0, 0.99))
 def test_mm1_agrees_with_the_textbook(arrival_rate: float) -> None:
-    queue = mm1(arrival_rate, 1.0)
+    queue = mmc(arrival_rate, 1.0, 1)
     assert queue.mean_number == pytest.approx(arrival_rate / (1 - arrival_rate))
     assert queue.mean_time == pytest.approx(1 / (1 - arrival_rate))
     assert queue.mean_wait == pytest.approx(arrival_rate / (1 - arrival_rate))
@@ -64,7 +63,7 @@ def test_mm1_agrees_with_a_simulation_by_lindleys_recursion() -> None:
     services, gaps = rng.exponential(0.5, 200_000), rng.exponential(1.0, 200_000)
     walk = np.concatenate([[0.0], np.cumsum(services - gaps)])
     waits = walk - np.minimum.accumulate(walk)
-    assert mm1(1.0, 2.0).mean_wait == pytest.approx(waits.mean(), rel=0.05)
+    assert mmc(1.0, 2.0, 1).mean_wait == pytest.approx(waits.mean(), rel=0.05)
 
 
 def test_queue_without_arrivals_has_no_wait() -> None:
@@ -79,9 +78,9 @@ def test_overloaded_queue_is_rejected() -> None:
 
 def test_invalid_rates_and_servers_are_rejected() -> None:
     with pytest.raises(ValueError, match=r"arrival_rate=-1.0 .* finite number >= 0"):
-        mm1(-1.0, 1.0)
+        mmc(-1.0, 1.0, 1)
     with pytest.raises(ValueError, match=r"service_rate=0.0 .* finite number > 0"):
-        mm1(1.0, 0.0)
+        mmc(1.0, 0.0, 1)
     with pytest.raises(ValueError, match=r"servers=0 .* integer >= 1"):
         mmc(1.0, 1.0, 0)
     with pytest.raises(ValueError, match=r"servers=2.0 .* an integer"):
@@ -127,9 +126,9 @@ def test_machine_repairman_needs_a_think_time_above_0() -> None:
 
 @given(rate=st.floats(0.0, 0.95))
 def test_mg1_with_exponential_service_equals_mm1(rate: float) -> None:
-    assert mg1(rate, 1.0, 1.0) == pytest.approx(mm1(rate, 1.0))
-    assert mg1(rate, 1.0, 0.0).mean_wait == pytest.approx(mm1(rate, 1.0).mean_wait / 2)
-    assert processor_sharing(rate, 1.0) == pytest.approx(mm1(rate, 1.0).mean_time)
+    assert mg1(rate, 1.0, 1.0) == pytest.approx(mmc(rate, 1.0, 1))
+    assert mg1(rate, 1.0, 0.0).mean_wait == pytest.approx(mmc(rate, 1.0, 1).mean_wait / 2)
+    assert processor_sharing(rate, 1.0) == pytest.approx(mmc(rate, 1.0, 1).mean_time)
 
 
 def test_processor_sharing_time_is_proportional_to_the_work() -> None:

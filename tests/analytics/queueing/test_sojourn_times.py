@@ -4,7 +4,7 @@ import pytest
 from hypothesis import given, strategies as st
 
 from foundation_lab import Backend, Simulation, Workload, timestamps
-from foundation_lab.analytics import littles_law, mm1
+from foundation_lab.analytics import littles_law, mmc
 from tests.analytics import kinds
 
 SEED = 20_260_107
@@ -45,7 +45,7 @@ def test_long_simulation_agrees_with_the_closed_form() -> None:
     work_before = np.cumsum(services) - services
     begins = work_before + np.maximum.accumulate(arrivals - work_before)
     law = littles_law(pl.DataFrame({"start": arrivals, "end": begins + services}))
-    expected = mm1(1.0, 2.0)
+    expected = mmc(1.0, 2.0, 1)
     assert law.mean_time == pytest.approx(expected.mean_time, rel=0.05)
     assert law.mean_number == pytest.approx(expected.mean_number, rel=0.05)
     assert law.difference == pytest.approx(0.0, abs=1e-6)

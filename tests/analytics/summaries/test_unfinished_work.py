@@ -3,8 +3,8 @@
 import pytest
 
 import foundation_lab as fl
-from foundation_lab.reporting import charts
 from foundation_lab.services import Cpu, EventLoop
+from tests.reporting.drawn import CHARTS
 
 
 def test_an_event_loop_is_busy_with_requests_that_their_callers_abandon():
@@ -23,5 +23,5 @@ def test_the_queue_of_a_pool_includes_those_that_still_wait():
     fl.Workload(sim, "web", fl.timestamps([0, 1, 2, 3]), lambda: pool.call(db.request))
     sim.run(until=10)
     assert sim.recording.frame("pools")["peak_waiting"].item() == 3
-    (waiting,) = charts.pools(sim.recording).select_traces({"name": "waiting"})
+    (waiting,) = CHARTS["pools"](sim.recording).select_traces({"name": "waiting"})
     assert list(waiting.y)[-1] == 3

@@ -57,7 +57,7 @@ def test_plot_of_an_interrupted_result_has_each_caution_once(name):
 
 def test_charts_of_a_run_say_that_it_was_interrupted_also_in_a_picture_and_a_report():
     (caution,) = cautions_in(run().plot())
-    assert cautions_in(charts.latency(recording=run())) == [caution]
+    assert cautions_in(charts.throughput(recording=run())) == [caution]
     assert caution in run().plot().svg()
     for figure in (run().plot(), charts.waterfall(run())):
         assert page_of(figure).html.count(caution) == 1

@@ -23,7 +23,7 @@ def texts(svg):
 
 @pytest.mark.parametrize("name", [*CHARTS, "waterfall"])
 def test_picture_has_the_title_and_legend_also_after_a_copy(name):
-    figure = getattr(charts, name)(incident())
+    figure = {**CHARTS, "waterfall": charts.waterfall}[name](incident())
     picture = figure.svg()
     assert {figure.layout.title.text, *(each.name for each in figure.data)} <= texts(picture)
     assert pickle.loads(pickle.dumps(figure)).svg() == picture
@@ -58,7 +58,7 @@ def test_names_stay_text():
 
 
 def test_functions_of_charts_can_be_sent_to_other_processes():
-    assert pickle.loads(pickle.dumps(charts.latency)) is charts.latency
+    assert pickle.loads(pickle.dumps(charts.throughput)) is charts.throughput
 
 
 @pytest.fixture
@@ -86,5 +86,5 @@ def test_only_a_figure_with_our_colours_is_darkened_also_in_plotlys_snapshot(out
 
 
 def test_edited_figure_is_shown_without_a_warning_and_without_the_old_picture(outputs):
-    charts.latency(incident()).add_vline(x=2).show()
+    charts.throughput(incident()).add_vline(x=2).show()
     assert list(outputs[0]) == ["application/vnd.plotly.v1+json", "text/plain"]

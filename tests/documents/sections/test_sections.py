@@ -133,7 +133,7 @@ def given_to_plotly(figure):
 
 
 def test_only_an_unedited_figure_of_ours_does_without_the_script_of_plotly(run):
-    ours = charts.latency(run)
+    ours = charts.throughput(run)
     figures = [ours, copy.deepcopy(ours), copy.deepcopy(ours).add_vline(x=1), go.Figure(go.Bar())]
     needs = ["plotly.min.js" in page_of(each).scripts for each in figures]
     assert needs == [False, False, True, True]

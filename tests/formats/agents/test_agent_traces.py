@@ -11,7 +11,8 @@ import pytest
 from foundation_lab import analytics, formats, lab
 from foundation_lab.formats.agents.conventions import part_of
 from foundation_lab.formats.large import importing, slices
-from foundation_lab.reporting.sequence_diagram import mermaid
+from foundation_lab.recording.calls.table import incoming_among
+from foundation_lab.reporting.sequence_diagram import sequence_diagram
 from tests.reporting.pages import render
 
 pytestmark = pytest.mark.filterwarnings("ignore:.*whole seconds")
@@ -198,7 +199,7 @@ def test_calls_are_messages_in_order_even_within_one_instant(read):
         ("small", "clerk", "error", 2),
         ("clerk", "user", "response", 2),
     ]
-    assert "execute_tool find" in mermaid(recording)
+    assert "execute_tool find" in sequence_diagram(recording).to_json()
 
 
 def test_prompts_are_left_out_unless_they_are_asked_for(read):
@@ -366,7 +367,7 @@ def served(*inner):
 
 
 def received(recording):
-    return analytics.incoming(recording.calls).sort("start").select("service", "duration").rows()
+    return incoming_among(recording.calls).sort("start").select("service", "duration").rows()
 
 
 def test_model_receives_one_call_despite_a_wrapper_and_functions_marked_as_servers(read):

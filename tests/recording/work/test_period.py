@@ -140,7 +140,7 @@ def test_stuck_work_stays_stuck_however_young_it_is_at_the_end_of_the_period():
 
 
 def test_chart_of_a_period_reaches_to_the_end_of_its_work():
-    assert charts.latency(hanging().between(10, 20)).layout.xaxis.range == (10, 510)
+    assert charts.throughput(hanging().between(10, 20)).layout.xaxis.range == (10, 510)
 
 
 def test_period_of_an_import_lasts_as_long_as_asked():

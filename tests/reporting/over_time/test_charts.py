@@ -39,14 +39,14 @@ def traces(figure: Any) -> dict[str, Any]:
 
 @pytest.mark.parametrize("name", CHARTS)
 def test_chart_without_data_shows_a_message(name: str) -> None:
-    figure = getattr(charts, name)(Simulation(seed=7).recording)
+    figure = CHARTS[name](Simulation(seed=7).recording)
     assert not figure.data
     assert "this recording" in figure.layout.annotations[0].text
 
 
 @pytest.mark.parametrize("name", CHARTS)
 def test_every_chart_supports_wall_clock_time(with_all: Recording, name: str) -> None:
-    figure = getattr(charts, name)(with_all, wall_clock=True)
+    figure = CHARTS[name](with_all, wall_clock=True)
     assert figure.layout.xaxis.type == "date"
     assert figure.layout.xaxis.range[0].startswith("2026-01-31T12:00")
     assert figure.layout.xaxis.range[1].startswith("2026-01-31T13:00")
@@ -55,40 +55,23 @@ def test_every_chart_supports_wall_clock_time(with_all: Recording, name: str) ->
 def test_wall_clock_time_needs_a_start() -> None:
     recording = play([(1.0, e.request.Finished("web", "ok", None, 0.5))], until=2.0)
     with pytest.raises(ValueError, match=r"Use Simulation\(start=...\)"):
-        charts.latency(recording, wall_clock=True)
+        charts.throughput(recording, wall_clock=True)
 
 
 @pytest.mark.parametrize("name", CHARTS)
 def test_number_of_points_is_limited(with_all: Recording, name: str) -> None:
-    sizes = [max(len(trace.x), len(trace.y)) for trace in getattr(charts, name)(with_all).data]
+    sizes = [max(len(trace.x), len(trace.y)) for trace in CHARTS[name](with_all).data]
     assert max(sizes) <= 2_000
     assert sum(sizes) <= 20_000
 
 
 @pytest.mark.parametrize("name", [name for name in CHARTS if name != "incidents"])
 def test_every_chart_over_time_shows_faults_and_alerts(with_all: Recording, name: str) -> None:
-    figure = getattr(charts, name)(with_all, wall_clock=False)
+    figure = CHARTS[name](with_all, wall_clock=False)
     bands = [(shape.x0, shape.x1) for shape in figure.select_shapes({"type": "rect"})]
     assert bands == [(900, 1500), (2400, 2760), (3300, 3600)]
     assert list(traces(figure)["alert fires"].x) == pytest.approx([990, 2500, 3400])
     assert list(traces(figure)["alert resolved"].x) == [1620, 2820]
-
-
-def test_latency_chart_shows_percentiles_per_window() -> None:
-    script: Script = [
-        (1.0, e.request.Finished("web", "ok", None, 0.1)),
-        (2.0, e.request.Finished("web", "ok", None, 0.3)),
-        (11.0, e.request.Finished("web", "ok", None, 0.5)),
-        (25.0, e.request.Finished("app", "ok", None, 9.0)),
-    ]
-    figure = charts.latency(play(script, until=30.0), client="web", window=10.0)
-    p50 = traces(figure)["p50"]
-    assert list(p50.x) == [5.0, 15.0, 25.0]
-    assert list(p50.y[:2]) == pytest.approx([200.0, 500.0])
-    assert np.isnan(p50.y[2])
-    assert figure.layout.yaxis.title.text == "latency (ms)"
-    assert figure.layout.xaxis.title.text == "virtual time (s), work dated by its start"
-    assert "windows of 10 s" in figure.layout.title.subtitle.text
 
 
 def test_throughput_adds_up_to_all_finished_requests() -> None:
@@ -123,7 +106,7 @@ def test_too_narrow_window_is_rejected_with_the_minimum(
     with pytest.raises(ValueError, match=r"window=0\.5 .* Use at least 5"):
         charts.throughput(shop, window=0.5)
     with pytest.raises(ValueError, match=r"window=0 "):
-        charts.latency(shop, window=0)
+        charts.throughput(shop, window=0)
 
 
 def test_breaker_chart_has_a_row_per_breaker_and_a_bar_per_state() -> None:
@@ -177,7 +160,7 @@ def test_pool_chart_shows_connections_in_use_and_capacity() -> None:
         (6.0, c.ConnectionReleased("db", "db-1", 4.0)),
         (6.0, c.ConnectionAcquired("db", "db-1", 3.0)),
     ]
-    figure = charts.pools(play(script, until=10.0))
+    figure = CHARTS["pools"](play(script, until=10.0))
     shown = traces(figure)
     assert list(shown["in use"].x) == [0.0, 2.0, 6.0, 6.0, 10.0]
     assert list(shown["in use"].y) == [0.0, 1.0, 0.0, 1.0, 1.0]
@@ -191,12 +174,12 @@ def test_pool_chart_follows_a_resized_pool() -> None:
     pool = ConnectionManager(sim, "db", size=2)
     sim.call_at(4, lambda: pool.resize(5))
     sim.run(until=10)
-    capacity = traces(charts.pools(sim.recording))["capacity"]
+    capacity = traces(CHARTS["pools"](sim.recording))["capacity"]
     assert (list(capacity.x), list(capacity.y)) == ([0, 4, 10], [2, 5, 5])
 
 
 def test_subtitle_mentions_downsampling(shop: Recording) -> None:
-    figure = charts.pools(shop)
+    figure = CHARTS["pools"](shop)
     in_use = next(trace for trace in figure.data if trace.name == "in use")
     assert len(in_use.x) == 1_673
     assert max(in_use.y) == 10
@@ -223,15 +206,15 @@ def many_faults(number: int, *, every: float, length: float, same: bool) -> Reco
 
 
 def test_many_faults_have_few_bands_and_one_name() -> None:
-    figure = charts.latency(many_faults(1_000, every=1, length=0.1, same=False))
+    figure = charts.throughput(many_faults(1_000, every=1, length=0.1, same=False))
     assert len(figure.layout.shapes) <= MAX_BANDS
     assert sum("1,000 times" in each.text for each in figure.layout.annotations) == 1
 
 
 def test_merged_fault_bands_cover_all_occurrences() -> None:
-    apart = charts.latency(many_faults(100, every=1, length=0.5, same=True))
+    apart = charts.throughput(many_faults(100, every=1, length=0.5, same=True))
     assert len(apart.layout.shapes) == 100
-    close = charts.latency(many_faults(2_000, every=1, length=0.5, same=True))
+    close = charts.throughput(many_faults(2_000, every=1, length=0.5, same=True))
     (band,) = close.select_shapes({"type": "rect"})
     end = close.layout.xaxis.range[1]
     assert (band.x0, band.x1) == (0, end)
@@ -251,8 +234,7 @@ def test_occurrences_of_a_fault_share_a_row() -> None:
 
 def test_all_text_for_plotly_is_escaped() -> None:
     figures = [
-        getattr(charts, name)(checkout_under_outage(odd="<u>&<i>")).to_plotly_json()
-        for name in CHARTS
+        CHARTS[name](checkout_under_outage(odd="<u>&<i>")).to_plotly_json() for name in CHARTS
     ]
 
     def strings(node: Any) -> list[str]:

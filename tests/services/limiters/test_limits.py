@@ -167,7 +167,7 @@ def test_gradient_tolerates_an_rtt_of_1_5_times_the_average() -> None:
     assert limit.estimate == pytest.approx(100.8)
     # the long average of 0.1 and 0.2 is 0.15; 1.5 * 0.15 / 0.2 is above 1
     feed(limit, (0.2, 100))
-    assert limit.long_rtt == pytest.approx(0.15)
+    assert limit._long.value == pytest.approx(0.15)
     assert limit.estimate == pytest.approx(101.6)
     # the average of 0.1, 0.2 and 0.9 is 0.4: gradient 1.5 * 0.4 / 0.9 = 2 / 3
     feed(limit, (0.9, 100))
@@ -184,10 +184,10 @@ def test_gradient_lowers_its_average_by_5_percent_if_it_exceeds_twice_the_rtt() 
     limit = Gradient2Limit(100)
     feed(limit, (1.0, 1))
     feed(limit, (0.1, 1))
-    assert limit.long_rtt == pytest.approx(0.55 * 0.95)
+    assert limit._long.value == pytest.approx(0.55 * 0.95)
     even = Gradient2Limit(100)
     feed(even, (3.0, 1), (1.0, 1))
-    assert even.long_rtt == 2  # exactly twice as long does not count
+    assert even._long.value == 2  # exactly twice as long does not count
 
 
 def test_gradient_keeps_its_limit_if_less_than_half_of_it_is_in_use() -> None:
