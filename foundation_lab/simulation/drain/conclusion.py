@@ -152,7 +152,7 @@ def _drain(
         with suppress(Exception):  # the run shares the recorder, whose pending rows hold processes
             engine.sim.recorder.flush()
     if watchdog.is_interrupted:
-        return _Findings(failure="that was interrupted")
+        return _Findings(failure="the simulation was interrupted")
     return found or _Findings(failure=watchdog.cause)
 
 
