@@ -188,7 +188,7 @@ def is_bright(element):
 
 
 def test_picture_of_a_chart_follows_the_colour_scheme(page, tmp_path):
-    path = tmp_path / "latency.svg"
+    path = tmp_path / "throughput.svg"
     path.write_text(charts.throughput(incident()).svg(), encoding="utf-8")
     page.goto(path.as_uri())
     for scheme in ("light", "dark"):
