@@ -176,7 +176,7 @@ def one_worker_process(monkeypatch: pytest.MonkeyPatch) -> None:
 @pytest.fixture
 def without_forks(monkeypatch: pytest.MonkeyPatch) -> None:
     """Search for races as on Windows. Only the search of first use needs forks, which are slow."""
-    descriptors = "foundation_lab.testing.races.rounds.snapshots._DESCRIPTORS"
+    descriptors = "foundation_lab.testing.races.pytest_rounds.snapshots._DESCRIPTORS"
     monkeypatch.setattr(descriptors, Path(__file__).with_name("missing"))
 
 

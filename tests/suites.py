@@ -13,7 +13,7 @@ SUITES = {
     "quick": (
         "foundation_lab",  # its doctests
         "tests/agents",
-        "tests/measures",
+        "tests/stream_metrics",
         "tests/analytics/analyses",
         "tests/approved",
         "tests/distributions",

@@ -15,13 +15,13 @@ from foundation_lab.charts.drawing.scales import round_step
 from foundation_lab.charts.names import NameStyles
 from foundation_lab.charts.palette import COLOURED_NAMES, colours_of
 from foundation_lab.documents.blocks import Context
-from foundation_lab.measures.items import ROUNDING
 from foundation_lab.recording import reprs
 from foundation_lab.recording.cache.remembered import once_per_run
 from foundation_lab.recording.excerpt import whole_run
 from foundation_lab.recording.faults.periods import fault_spans
 from foundation_lab.recording.frames.time_units import formatter_of
 from foundation_lab.recording.work.kinds import JOURNEYS, REQUESTS, end_to_end_name
+from foundation_lab.stream_metrics.items import ROUNDING
 from foundation_lab.telemetry.events.action import Taken
 from foundation_lab.units.formatting import count_text, number_text
 

@@ -12,7 +12,7 @@ from foundation_lab.analytics.series.service_series import series_of_services
 from foundation_lab.analytics.summaries.usage import may_end_with_backlog
 from foundation_lab.recording.aggregates.aggregates import Aggregates, partial_aggregates
 from foundation_lab.recording.calls.table import calls_of, compact_calls
-from foundation_lab.recording.causes import parents
+from foundation_lab.recording.event_causes import parents
 from foundation_lab.recording.sessions.table import sessions_of, timeline_of
 from foundation_lab.recording.storage import frames, row_numbers
 from foundation_lab.recording.storage.columnwise import conformed, empty, filtered

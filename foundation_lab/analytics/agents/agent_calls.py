@@ -13,7 +13,7 @@ import polars as pl
 
 from foundation_lab.recording.calls.roles import has_role
 from foundation_lab.recording.calls.table import SCHEMA
-from foundation_lab.recording.causes.parents import nearest_causes
+from foundation_lab.recording.event_causes.parents import nearest_causes
 from foundation_lab.recording.sessions.table import sessions_of
 from foundation_lab.recording.storage.lookups import columns_at
 from foundation_lab.telemetry.events import coordination

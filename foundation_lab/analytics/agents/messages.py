@@ -15,7 +15,7 @@ from foundation_lab.analytics.agents.traced_messages import traced_messages
 from foundation_lab.analytics.inputs.arguments import require_columns
 from foundation_lab.analytics.inputs.frames import Frame, Rows, as_polars, require_recording
 from foundation_lab.analytics.results.captions import About, described
-from foundation_lab.recording.causes.parents import nearest_causes
+from foundation_lab.recording.event_causes.parents import nearest_causes
 from foundation_lab.recording.events import Events
 from foundation_lab.recording.inputs.ids import full_id
 from foundation_lab.recording.inputs.opening import opens_paths

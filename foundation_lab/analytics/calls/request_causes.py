@@ -25,8 +25,8 @@ from foundation_lab.recording.sessions.table import failed_sessions
 from foundation_lab.recording.texts.secrets import without_secrets
 from foundation_lab.recording.traces.attributes import shown_calls
 from foundation_lab.recording.traces.call_table import served_calls
-from foundation_lab.recording.traces.failures import FAILED, inner_failures
-from foundation_lab.recording.traces.timeouts import interrupted_calls
+from foundation_lab.recording.traces.failure_origins.failures import FAILED, inner_failures
+from foundation_lab.recording.traces.failure_origins.timeouts import interrupted_calls
 from foundation_lab.telemetry import events
 from foundation_lab.telemetry.event import event_text
 from foundation_lab.telemetry.pattern import StoredName

@@ -28,10 +28,10 @@ from foundation_lab.analytics.stats.decision import Conclusion
 from foundation_lab.analytics.streams.end_to_end import have_same_figures
 from foundation_lab.analytics.streams.marking import USUAL, Thresholds, is_marked
 from foundation_lab.analytics.streams.significance import change_size
-from foundation_lab.measures.metrics import ADDED, KEY_LATENCIES, KEY_TAILS
-from foundation_lab.measures.open_figures import nearest, went
 from foundation_lab.recording.frames.dataframes import backdrop_of_runs
 from foundation_lab.recording.work.kinds import JOURNEYS, LATENCY, MESSAGES, quantity_of
+from foundation_lab.stream_metrics.metrics import ADDED, KEY_LATENCIES, KEY_TAILS
+from foundation_lab.stream_metrics.open_figures import nearest, went
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Iterable, Mapping, Sequence

@@ -16,11 +16,11 @@ from foundation_lab.analytics.streams.end_to_end import derived_work
 from foundation_lab.analytics.streams.ledger import items_of, ledger_of, parts_of
 from foundation_lab.analytics.streams.unfinished import unfinished_in
 from foundation_lab.analytics.utilisation.reading import period_of
-from foundation_lab.measures.items import State
-from foundation_lab.measures.periods import started_in
 from foundation_lab.recording.missing_data.cautions import ends_early
 from foundation_lab.recording.work.attributes import PREFIX, attribute_names
 from foundation_lab.recording.work.kinds import OBSERVED, work_named
+from foundation_lab.stream_metrics.items import State
+from foundation_lab.stream_metrics.periods import started_in
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
@@ -28,10 +28,10 @@ if TYPE_CHECKING:
     from foundation_lab.analytics.fault_effects.comparison import Pair
     from foundation_lab.analytics.streams.end_to_end import DerivedWork
     from foundation_lab.analytics.streams.ledger import Ledger
-    from foundation_lab.measures.items import Items
-    from foundation_lab.measures.periods import Period
     from foundation_lab.recording.events import Events
     from foundation_lab.recording.objectives.selections import Selection
+    from foundation_lab.stream_metrics.items import Items
+    from foundation_lab.stream_metrics.periods import Period
 
 
 def common_period(before: Events, after: Events) -> Period:

@@ -23,8 +23,8 @@ from foundation_lab.analytics.objectives.judge import UNSURE
 from foundation_lab.analytics.objectives.table import UNITS
 from foundation_lab.analytics.toolkit.query import as_names
 from foundation_lab.prose import Note, code, plain, prefixed, sentence
+from foundation_lab.recording.declared_outcomes.cautions import cautions_on_failures
 from foundation_lab.recording.events import Events
-from foundation_lab.recording.failures.cautions import cautions_on_failures
 from foundation_lab.recording.frames.dataframes import is_frame, to_polars
 from foundation_lab.recording.missing_data.advisories import advisories_on
 from foundation_lab.recording.missing_data.cautions import gaps_in

@@ -18,7 +18,7 @@ from foundation_lab.analytics.overview.chart import method_of, overlays, resourc
 from foundation_lab.documents.blocks import Figure, Paragraph, Role, Section, without_repeats
 from foundation_lab.documents.card import Card
 from foundation_lab.documents.table import Table
-from foundation_lab.measures.open_figures import with_bounds
+from foundation_lab.stream_metrics.open_figures import with_bounds
 from foundation_lab.units.values import COUNT, NUMBER, PER_SECOND
 
 if TYPE_CHECKING:

@@ -20,10 +20,10 @@ from foundation_lab.analytics.streams.significance import (
     mean_effect,
     paired_test,
 )
-from foundation_lab.measures.durations import Batch, percentiles_of
-from foundation_lab.measures.metrics import KEY_PERCENTILES, KEY_TAILS, QUANTILES
-from foundation_lab.measures.open_figures import nearest, went
 from foundation_lab.recording.aggregates.intervals import IntervalEstimate
+from foundation_lab.stream_metrics.durations import Batch, percentiles_of
+from foundation_lab.stream_metrics.metrics import KEY_PERCENTILES, KEY_TAILS, QUANTILES
+from foundation_lab.stream_metrics.open_figures import nearest, went
 from foundation_lab.units.values import OpenFigure
 
 if TYPE_CHECKING:

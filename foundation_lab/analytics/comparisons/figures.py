@@ -8,8 +8,8 @@ from foundation_lab.analytics.comparisons import wording
 from foundation_lab.analytics.comparisons.changed_metrics import Move
 from foundation_lab.analytics.comparisons.ranking import without_echoes
 from foundation_lab.documents.blocks import KeyFigure
-from foundation_lab.measures.metrics import KEY_PERCENTILES, KEY_TAILS
 from foundation_lab.prose import code
+from foundation_lab.stream_metrics.metrics import KEY_PERCENTILES, KEY_TAILS
 from foundation_lab.units.values import is_number
 
 if TYPE_CHECKING:

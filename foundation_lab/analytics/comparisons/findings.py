@@ -16,9 +16,9 @@ from foundation_lab.analytics.comparisons.replicates import share_above
 from foundation_lab.analytics.comparisons.result import Change
 from foundation_lab.analytics.fault_effects.comparison import DELAYS
 from foundation_lab.analytics.streams.significance import change_size
-from foundation_lab.measures.metrics import KEY_TAILS
-from foundation_lab.measures.open_figures import nearest
 from foundation_lab.recording.work.kinds import JOURNEYS
+from foundation_lab.stream_metrics.metrics import KEY_TAILS
+from foundation_lab.stream_metrics.open_figures import nearest
 
 if TYPE_CHECKING:
     from collections.abc import Hashable, Iterable, Sequence

@@ -13,8 +13,8 @@ from foundation_lab.analytics.comparisons.figures import usual_moves
 from foundation_lab.analytics.comparisons.populations import NAMES
 from foundation_lab.analytics.comparisons.ranking import FAILURES
 from foundation_lab.analytics.comparisons.wording import panel_title, unit_of
-from foundation_lab.measures.metrics import KEY_PERCENTILES
 from foundation_lab.recording.aggregates import intervals
+from foundation_lab.stream_metrics.metrics import KEY_PERCENTILES
 from foundation_lab.units.values import SHARE
 
 if TYPE_CHECKING:

@@ -22,10 +22,8 @@ from foundation_lab.analytics.inputs.rows import (
     rows_of,
 )
 from foundation_lab.analytics.objectives.judge import NOTABLE_SHARE
-from foundation_lab.measures.items import ROUNDING
-from foundation_lab.measures.periods import Period
 from foundation_lab.recording.calls.table import ROOT_COLUMNS, has_calls
-from foundation_lab.recording.causes.request_attributes import is_described
+from foundation_lab.recording.event_causes.request_attributes import is_described
 from foundation_lab.recording.events import Events
 from foundation_lab.recording.frames import dataframes
 from foundation_lab.recording.missing_data.unknown_outcomes import (
@@ -52,6 +50,8 @@ from foundation_lab.recording.work.kinds import (
     without_outcomes,
 )
 from foundation_lab.recording.work.rows import TIME_UNIT
+from foundation_lab.stream_metrics.items import ROUNDING
+from foundation_lab.stream_metrics.periods import Period
 from foundation_lab.units.values import Bounds
 
 BEFORE, AFTER = 0, 1

@@ -18,8 +18,8 @@ from typing import TYPE_CHECKING, Final
 from foundation_lab.analytics.comparisons.replicates import ratio
 from foundation_lab.analytics.stats.decision import is_large_change_of_share
 from foundation_lab.analytics.streams.significance import is_far_less_work
-from foundation_lab.measures.metrics import KEY_TAILS, QUANTILES
 from foundation_lab.recording.work.kinds import MESSAGES
+from foundation_lab.stream_metrics.metrics import KEY_TAILS, QUANTILES
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Hashable, Iterable, Sequence

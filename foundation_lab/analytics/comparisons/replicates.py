@@ -18,22 +18,22 @@ from foundation_lab.analytics.streams.backlog import ends_with_backlog
 from foundation_lab.analytics.streams.marking import USUAL, Thresholds
 from foundation_lab.analytics.streams.unfinished import Unfinished, unfinished_in
 from foundation_lab.analytics.toolkit.replicates import as_tallies
-from foundation_lab.measures.items import State
-from foundation_lab.measures.measure import Figures, measure
-from foundation_lab.measures.metrics import KEY_PERCENTILES, METRICS, Metric
-from foundation_lab.measures.open_figures import as_searched, with_numbers
-from foundation_lab.measures.periods import windows_between
-from foundation_lab.measures.study import Replicate, Study
+from foundation_lab.stream_metrics.items import State
+from foundation_lab.stream_metrics.measure import Figures, measure
+from foundation_lab.stream_metrics.metrics import KEY_PERCENTILES, METRICS, Metric
+from foundation_lab.stream_metrics.open_figures import as_searched, with_numbers
+from foundation_lab.stream_metrics.periods import windows_between
+from foundation_lab.stream_metrics.study import Replicate, Study
 from foundation_lab.units.values import COUNT, PER_SECOND, SECONDS, SHARE
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
     from foundation_lab.analytics.streams.account import Client
-    from foundation_lab.measures.items import Items, Numbers
-    from foundation_lab.measures.periods import Period
-    from foundation_lab.measures.tally import Tally
     from foundation_lab.recording.aggregates.sketch import Sample
+    from foundation_lab.stream_metrics.items import Items, Numbers
+    from foundation_lab.stream_metrics.periods import Period
+    from foundation_lab.stream_metrics.tally import Tally
 
 Values: TypeAlias = dict[str, tuple[float, float]]
 """Each metric before and after."""

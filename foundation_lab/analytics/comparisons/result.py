@@ -20,9 +20,9 @@ from foundation_lab.analytics.overview.deferred import DeferredOverview
 from foundation_lab.analytics.streams.marking import USUAL, Thresholds, is_marked
 from foundation_lab.documents import html
 from foundation_lab.documents.result import Result
-from foundation_lab.measures.open_figures import with_bounds
 from foundation_lab.prose import plain
 from foundation_lab.recording.work.kinds import LATENCY, quantity_of
+from foundation_lab.stream_metrics.open_figures import with_bounds
 from foundation_lab.units.clock import WallClock
 from foundation_lab.units.formatting import (
     SECOND,

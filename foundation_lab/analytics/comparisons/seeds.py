@@ -45,12 +45,12 @@ from foundation_lab.analytics.toolkit.dispatch import survey_of
 from foundation_lab.analytics.toolkit.query import STREAM, Query, as_names
 from foundation_lab.analytics.toolkit.replicates import MOST_ITEMS
 from foundation_lab.analytics.toolkit.source import Source
-from foundation_lab.measures.items import Items
 from foundation_lab.prose import prefixed
 from foundation_lab.recording.aggregates.intervals import LEAST_RUNS
 from foundation_lab.recording.events import Events
 from foundation_lab.recording.work.attributes import attribute_names, values_of_attribute
 from foundation_lab.recording.work.kinds import OBSERVED, REQUESTS, words_for
+from foundation_lab.stream_metrics.items import Items
 from foundation_lab.units.formatting import plural
 from foundation_lab.units.values import SECONDS
 

@@ -61,15 +61,15 @@ from foundation_lab.analytics.stats.decision import Conclusion
 from foundation_lab.analytics.streams.end_to_end import is_derived, leading_streams
 from foundation_lab.analytics.streams.stream_names import is_attribute
 from foundation_lab.analytics.streams.streams import streams_of
-from foundation_lab.measures.backlog import SMALLEST_BACKLOG
-from foundation_lab.measures.open_figures import nearest, went
 from foundation_lab.prose import Note, code, prefixed
+from foundation_lab.recording.declared_outcomes.cautions import cautions_on_failures
 from foundation_lab.recording.events import Events
-from foundation_lab.recording.failures.cautions import cautions_on_failures
 from foundation_lab.recording.faults.periods import fault_spans
 from foundation_lab.recording.frames.dataframes import backdrop_of
 from foundation_lab.recording.frames.time_units import has_unknown_unit
 from foundation_lab.recording.reprs import cautions_on_run
+from foundation_lab.stream_metrics.backlog import SMALLEST_BACKLOG
+from foundation_lab.stream_metrics.open_figures import nearest, went
 from foundation_lab.telemetry.events import cache, fallback, request
 from foundation_lab.units.formatting import plural
 from foundation_lab.units.values import Formatter, OpenFigure

@@ -20,7 +20,7 @@ from foundation_lab.analytics.comparisons.search import (
     SliceSearch,
     least_change,
 )
-from foundation_lab.measures.durations import percentiles_of
+from foundation_lab.stream_metrics.durations import percentiles_of
 from foundation_lab.units.formatting import plural, share_text
 
 _SAME: Final = 0.9

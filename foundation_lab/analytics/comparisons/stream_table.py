@@ -18,9 +18,9 @@ from foundation_lab.analytics.fault_effects.comparison import DELAYS, MOST_GROUP
 from foundation_lab.analytics.fault_effects.degradation import TOLERANCE
 from foundation_lab.analytics.fault_effects.end_to_end import EndToEnd, is_replaced, publishers_in
 from foundation_lab.analytics.streams.end_to_end import derived_name, is_derived
-from foundation_lab.measures.periods import windows_between
 from foundation_lab.recording.objectives.selections import selected_name
 from foundation_lab.recording.work.kinds import REQUESTS
+from foundation_lab.stream_metrics.periods import windows_between
 from foundation_lab.units.formatting import natural_order, nice_width
 
 if TYPE_CHECKING:

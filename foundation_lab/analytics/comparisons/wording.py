@@ -16,9 +16,9 @@ from foundation_lab.analytics.toolkit.wording import phrases
 from foundation_lab.analytics.toolkit.wording.unfinished import Leftover, on_cut_off_work
 from foundation_lab.documents.cells import Change, Remarked, movement
 from foundation_lab.documents.table import Column, Table
-from foundation_lab.measures.metrics import UNITS
 from foundation_lab.prose import Note, code, plain, sentence
 from foundation_lab.recording.work.leaderless import ELECTED
+from foundation_lab.stream_metrics.metrics import UNITS
 from foundation_lab.units.formatting import count_text, first_few, number_text, plural
 from foundation_lab.units.values import COUNT, NUMBER, SHARE, TEXT
 

@@ -22,7 +22,7 @@ import numpy as np
 
 from foundation_lab.analytics.fault_effects.degradation import DEVIATIONS, FEW, TOLERANCE
 from foundation_lab.analytics.stats.autocorrelation import BATCHES
-from foundation_lab.measures.items import ROUNDING
+from foundation_lab.stream_metrics.items import ROUNDING
 
 if TYPE_CHECKING:
     from foundation_lab.analytics.fault_effects.comparison import Pair

@@ -25,11 +25,11 @@ from foundation_lab.analytics.analyses.anomalies.stream_anomalies import calls_o
 from foundation_lab.analytics.analyses.anomalies.unusual_periods import Calls
 from foundation_lab.analytics.fault_effects.degradation import FEW
 from foundation_lab.analytics.fault_effects.reactions import is_clearly_more
-from foundation_lab.measures.items import ROUNDING
+from foundation_lab.stream_metrics.items import ROUNDING
 
 if TYPE_CHECKING:
     from foundation_lab.analytics.fault_effects.comparison import Pair
-    from foundation_lab.measures.items import Items, Numbers
+    from foundation_lab.stream_metrics.items import Items, Numbers
 
 
 def without_chance_failures(pair: Pair, since: float) -> Pair:

@@ -24,9 +24,9 @@ from foundation_lab.analytics.stats.autocorrelation import BATCHES
 from foundation_lab.analytics.stats.short_arrays import quantiles_of
 from foundation_lab.analytics.streams.ledger import Ledger
 from foundation_lab.analytics.streams.marking import USUAL, Thresholds
-from foundation_lab.measures.items import ROUNDING, Items
 from foundation_lab.recording.objectives.selections import Selection
 from foundation_lab.recording.work.kinds import Kind
+from foundation_lab.stream_metrics.items import ROUNDING, Items
 
 Measure: TypeAlias = Literal["errors", "unfinished", "latency", "tail", "wait", "rate"]
 """What is compared.

@@ -39,8 +39,8 @@ from foundation_lab.analytics.fault_effects.comparison import (
 from foundation_lab.analytics.fault_effects.mix import change_from_mix, is_mostly_mix
 from foundation_lab.analytics.fault_effects.reactions import is_clearly_more
 from foundation_lab.analytics.streams.marking import USUAL, is_marked
-from foundation_lab.measures.backlog import SMALLEST_BACKLOG
-from foundation_lab.measures.items import Items, State
+from foundation_lab.stream_metrics.backlog import SMALLEST_BACKLOG
+from foundation_lab.stream_metrics.items import Items, State
 
 DEVIATIONS: Final = 5.0
 """The standard deviations from which a difference is clear. Many periods are tried, and waits are

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from collections.abc import Collection, Mapping, Sequence
 
     from foundation_lab.analytics.streams.end_to_end import DerivedWork
-    from foundation_lab.measures.items import Items
+    from foundation_lab.stream_metrics.items import Items
 
 _MOST_CLIENTS: Final = 100
 """Pooled journeys hide a small client as its queue does, so they are pooled only to save time."""

@@ -53,7 +53,7 @@ from foundation_lab.analytics.fault_effects.recovery import (
 )
 from foundation_lab.analytics.stats.short_arrays import quantiles_of
 from foundation_lab.analytics.streams.end_to_end import is_derived
-from foundation_lab.measures.items import Items
+from foundation_lab.stream_metrics.items import Items
 
 _NEGLIGIBLE: Final = 0.02
 """Figures that differ by less than this share, such as 334 ms and 333 ms, show no effect."""

@@ -29,13 +29,13 @@ from foundation_lab.analytics.fault_effects.recovery import FaultPeriod, Recover
 from foundation_lab.analytics.streams.end_to_end import derived_name, have_same_figures, is_derived
 from foundation_lab.analytics.streams.significance import change_size
 from foundation_lab.analytics.streams.unfinished import Unfinished, unfinished_in
-from foundation_lab.measures.items import ROUNDING, Items
-from foundation_lab.measures.measure import Metrics
-from foundation_lab.measures.metrics import KEY_PERCENTILES, METRICS
-from foundation_lab.measures.open_figures import measure_for_search, nearest
-from foundation_lab.measures.study import Study
 from foundation_lab.recording.sessions.labels import noun_for
 from foundation_lab.recording.work.kinds import JOURNEYS, MESSAGES, SESSIONS, Kind, end_to_end_name
+from foundation_lab.stream_metrics.items import ROUNDING, Items
+from foundation_lab.stream_metrics.measure import Metrics
+from foundation_lab.stream_metrics.metrics import KEY_PERCENTILES, METRICS
+from foundation_lab.stream_metrics.open_figures import measure_for_search, nearest
+from foundation_lab.stream_metrics.study import Study
 
 Baseline: TypeAlias = Literal["no faults", "other faults", "before"]
 """A rerun without any fault, a rerun with all faults but one, or the time before the first."""

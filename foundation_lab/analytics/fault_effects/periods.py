@@ -39,7 +39,7 @@ from foundation_lab.analytics.fault_effects.episodes import (
 from foundation_lab.analytics.fault_effects.recovery import FaultPeriod, Recovery
 from foundation_lab.analytics.stats.short_arrays import median
 from foundation_lab.analytics.streams.ledger import Ledger
-from foundation_lab.measures.items import ROUNDING, Items
+from foundation_lab.stream_metrics.items import ROUNDING, Items
 
 _LOSSES: tuple[Measure, ...] = ("errors", "unfinished")
 

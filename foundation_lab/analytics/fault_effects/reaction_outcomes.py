@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Final
 import polars as pl
 
 from foundation_lab.recording.calls.roles import call_parts, has_role
-from foundation_lab.recording.traces.failures import calls_with_ids
+from foundation_lab.recording.traces.failure_origins.failures import calls_with_ids
 from foundation_lab.telemetry.pattern import StoredName
 
 if TYPE_CHECKING:

@@ -19,8 +19,8 @@ from foundation_lab.analytics.fault_effects.degradation import (
     is_worse,
     leaves_overdue_work,
 )
-from foundation_lab.measures.backlog import is_backlog
-from foundation_lab.measures.items import ROUNDING
+from foundation_lab.stream_metrics.backlog import is_backlog
+from foundation_lab.stream_metrics.items import ROUNDING
 
 MEASURES: Final[tuple[Measure, ...]] = ("errors", "wait", "rate")
 """Work is harmed if it fails, waits or does not begin."""

@@ -28,7 +28,7 @@ from foundation_lab.analytics.fault_effects.degradation import (
 from foundation_lab.analytics.fault_effects.episodes import Occurrence, WorkEffect, episodes_of
 from foundation_lab.analytics.fault_effects.recovery import MEASURES
 from foundation_lab.analytics.stats.autocorrelation import BATCHES
-from foundation_lab.measures.items import ROUNDING
+from foundation_lab.stream_metrics.items import ROUNDING
 from foundation_lab.units.formatting import nice_width
 
 _SLOW_SPELLS: Final = 60

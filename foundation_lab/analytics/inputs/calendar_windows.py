@@ -15,15 +15,15 @@ from zoneinfo import ZoneInfo
 
 import polars as pl
 
-from foundation_lab.measures.items import DECIMALS, ROUNDING
 from foundation_lab.recording.frames import dataframes
 from foundation_lab.recording.inputs.frame_logs import zone_of
+from foundation_lab.stream_metrics.items import DECIMALS, ROUNDING
 from foundation_lab.units.clock import WallClock
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-    from foundation_lab.measures.items import Items
+    from foundation_lab.stream_metrics.items import Items
 
 _DAY: Final = 86_400
 

@@ -23,8 +23,8 @@ from foundation_lab.recording.calls.table import (
     incoming_among,
     requests_among,
 )
+from foundation_lab.recording.declared_outcomes.cautions import cautions_on_failures
 from foundation_lab.recording.events import Events
-from foundation_lab.recording.failures.cautions import cautions_on_failures
 from foundation_lab.recording.frames import dataframes
 from foundation_lab.recording.frames.dataframes import (
     beside_overdue,

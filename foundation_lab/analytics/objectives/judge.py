@@ -13,8 +13,8 @@ from typing import Final, NamedTuple
 
 from foundation_lab.analytics.streams.account import Client
 from foundation_lab.analytics.streams.backlog import estimate_backlog
-from foundation_lab.measures.items import DECIMALS
 from foundation_lab.recording.manifest.schema import Defect
+from foundation_lab.stream_metrics.items import DECIMALS
 from foundation_lab.units.formatting import number_text, share_text
 from foundation_lab.units.instants import equal
 from foundation_lab.units.values import Bounds

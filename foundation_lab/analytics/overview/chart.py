@@ -11,8 +11,8 @@ from foundation_lab.analytics.overview.kinds import RESOURCE, STREAM
 from foundation_lab.analytics.overview.stream_charts import overlay_charts, stream_charts
 from foundation_lab.charts.drawing.timeline import Timeline
 from foundation_lab.charts.shapes.timeline import timeline
-from foundation_lab.measures.open_figures import GAPS
 from foundation_lab.recording.work.kinds import OBSERVED
+from foundation_lab.stream_metrics.open_figures import GAPS
 from foundation_lab.units.values import SECONDS
 
 if TYPE_CHECKING:

@@ -13,9 +13,9 @@ from foundation_lab.analytics.run_names import Severity, names_among
 from foundation_lab.charts import palette
 from foundation_lab.charts.drawing.labels import short_labels
 from foundation_lab.charts.shapes.curves import Curve, LimitLine
-from foundation_lab.measures.open_figures import bounds_of, has_open, without_open
 from foundation_lab.recording.faults.periods import fault_spans
 from foundation_lab.recording.work.kinds import end_to_end_name
+from foundation_lab.stream_metrics.open_figures import bounds_of, has_open, without_open
 from foundation_lab.units.formatting import first_few
 from foundation_lab.units.values import OpenFigure
 

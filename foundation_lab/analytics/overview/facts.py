@@ -9,8 +9,8 @@ import numpy as np
 
 from foundation_lab.analytics.overview.kinds import RESOURCE, STREAM
 from foundation_lab.analytics.streams.marking import USUAL
-from foundation_lab.measures.open_figures import bounds_of, has_open, nearest
 from foundation_lab.recording.work.kinds import JOURNEYS, OPERATIONS, REQUESTS
+from foundation_lab.stream_metrics.open_figures import bounds_of, has_open, nearest
 from foundation_lab.units.values import OpenFigure, is_number
 
 if TYPE_CHECKING:

@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING
 from foundation_lab.analytics.overview import facts
 from foundation_lab.analytics.overview.wording import percentile_name, window_text
 from foundation_lab.documents.blocks import KeyFigure
-from foundation_lab.measures.open_figures import bounds_of
 from foundation_lab.prose import code
+from foundation_lab.stream_metrics.open_figures import bounds_of
 from foundation_lab.units.formatting import count_text, plural
 from foundation_lab.units.values import COUNT, SECONDS, SHARE, is_number
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from foundation_lab.measures.metrics import COLUMNS, METRICS
+from foundation_lab.stream_metrics.metrics import COLUMNS, METRICS
 from foundation_lab.units.values import COUNT, NUMBER, PER_SECOND, SECONDS, SHARE, TIME
 
 if TYPE_CHECKING:

@@ -9,15 +9,15 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from foundation_lab.analytics.objectives.indicators.subjects import stream_of
 from foundation_lab.analytics.verdicts.single_run import verdicts_of
 from foundation_lab.errors import UnknownName
-from foundation_lab.measures.items import ROUNDING
-from foundation_lab.measures.measure import measure
-from foundation_lab.measures.metrics import QUANTILES, success_within
-from foundation_lab.measures.open_figures import column_of
-from foundation_lab.measures.study import Study
 from foundation_lab.recording.events import Events
 from foundation_lab.recording.objectives import names, parts
 from foundation_lab.recording.objectives.declaring import Objective
 from foundation_lab.recording.objectives.stored import objectives_in
+from foundation_lab.stream_metrics.items import ROUNDING
+from foundation_lab.stream_metrics.measure import measure
+from foundation_lab.stream_metrics.metrics import QUANTILES, success_within
+from foundation_lab.stream_metrics.open_figures import column_of
+from foundation_lab.stream_metrics.study import Study
 from foundation_lab.units.values import SHARE
 
 if TYPE_CHECKING:

@@ -19,15 +19,15 @@ from foundation_lab.analytics.toolkit.replicates import small_enough
 from foundation_lab.analytics.toolkit.windows import Windows
 from foundation_lab.analytics.utilisation.reading import is_too_large
 from foundation_lab.analytics.verdicts.run_verdicts import verdict_table
-from foundation_lab.measures.periods import windows_between
-from foundation_lab.measures.study import Replicate, Study
-from foundation_lab.recording.entities.counts import process_counts
 from foundation_lab.recording.events import Events
 from foundation_lab.recording.in_code import code_by_digest, code_for
+from foundation_lab.recording.simpy_processes.counts import process_counts
+from foundation_lab.stream_metrics.periods import windows_between
+from foundation_lab.stream_metrics.study import Replicate, Study
 
 if TYPE_CHECKING:
     from foundation_lab.analytics.toolkit.source import Source
-    from foundation_lab.measures.items import Numbers
+    from foundation_lab.stream_metrics.items import Numbers
 
 _SLIVER: Final = 1 / 4
 _LONGEST_SLIVER: Final = 60.0

@@ -10,17 +10,17 @@ from typing import TYPE_CHECKING, Any, Final
 import numpy as np
 
 from foundation_lab.analytics.overview.tracks import Details, ErrorGroup, Track
-from foundation_lab.measures.measure import measure
-from foundation_lab.measures.metrics import COLUMNS, Metric
-from foundation_lab.measures.open_figures import column_of, with_numbers
-from foundation_lab.measures.periods import windows_between
+from foundation_lab.stream_metrics.measure import measure
+from foundation_lab.stream_metrics.metrics import COLUMNS, Metric
+from foundation_lab.stream_metrics.open_figures import column_of, with_numbers
+from foundation_lab.stream_metrics.periods import windows_between
 from foundation_lab.units.values import COUNT, PER_SECOND
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Mapping, Sequence
 
-    from foundation_lab.measures.items import Numbers
-    from foundation_lab.measures.study import Study
+    from foundation_lab.stream_metrics.items import Numbers
+    from foundation_lab.stream_metrics.study import Study
 
 _TOTALS: Final = ("count", "failed", "stuck", "in_flight", *COLUMNS)
 _IN_WINDOWS: Final = ("throughput", "error_rate", "p50", "p99")

@@ -19,7 +19,7 @@ from foundation_lab.charts.drawing.incidents import actions_text
 from foundation_lab.documents import text
 from foundation_lab.documents.blocks import Figure, Paragraph, Role, Section
 from foundation_lab.documents.result import Result
-from foundation_lab.measures.open_figures import bound_columns, without_open
+from foundation_lab.stream_metrics.open_figures import bound_columns, without_open
 from foundation_lab.units.values import COUNT
 
 if TYPE_CHECKING:

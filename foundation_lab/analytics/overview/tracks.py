@@ -13,10 +13,10 @@ from foundation_lab.analytics.overview.limits import Limits, TrackLimit
 from foundation_lab.analytics.series.grid import Grid
 from foundation_lab.charts.drawing.marks import PointRequest
 from foundation_lab.charts.request_ids import requests_of, timings_with_ids
-from foundation_lab.measures.items import ROUNDING, State
 from foundation_lab.recording.events import Events
 from foundation_lab.recording.missing_data.unknown_outcomes import HAS_FAILED
 from foundation_lab.recording.texts.redaction import shown_error, shown_errors
+from foundation_lab.stream_metrics.items import ROUNDING, State
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterator, Mapping, Sequence
@@ -24,9 +24,9 @@ if TYPE_CHECKING:
     from foundation_lab.analytics.stats.floats import Numbers
     from foundation_lab.analytics.toolkit.source import Source
     from foundation_lab.analytics.toolkit.subjects import Label, Subject
-    from foundation_lab.measures.items import Items
     from foundation_lab.recording.in_code import Code
     from foundation_lab.recording.work.kinds import Work
+    from foundation_lab.stream_metrics.items import Items
 
 _AFTER_THE_RUN: Final = {
     State.STUCK: "stuck",

@@ -9,11 +9,11 @@ from foundation_lab.analytics.objectives.many_values import MOST_VALUES
 from foundation_lab.analytics.objectives.verdicts import period_of, subject_of
 from foundation_lab.analytics.overview import facts
 from foundation_lab.charts.drawing.texts import LONGEST_NAME, start_of
-from foundation_lab.measures.open_figures import bounds_of
 from foundation_lab.prose import code, of_stream, sentence, sentences
 from foundation_lab.recording.faults.names import name_faults
 from foundation_lab.recording.missing_data.cautions import IN_BRIEF, gaps_in
 from foundation_lab.recording.work.kinds import LATENCY
+from foundation_lab.stream_metrics.open_figures import bounds_of
 from foundation_lab.units.formatting import count_text, first_few, joined, plural
 from foundation_lab.units.values import COUNT, SECONDS, OpenFigure, is_number
 

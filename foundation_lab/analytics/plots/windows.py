@@ -11,7 +11,7 @@ from foundation_lab.analytics.series.grid import Grid
 from foundation_lab.analytics.streams.streams import streams_of
 from foundation_lab.charts.drawing.scales import round_step
 from foundation_lab.charts.shapes.curves import Curve
-from foundation_lab.measures.items import Items
+from foundation_lab.stream_metrics.items import Items
 from foundation_lab.telemetry.call_parts import OUTCOMES
 from foundation_lab.units.formatting import model_time_text, nice_width
 from foundation_lab.units.quantities import seconds
@@ -23,8 +23,8 @@ if TYPE_CHECKING:
     import polars as pl
 
     from foundation_lab.charts.drawing.timeline import Timeline
-    from foundation_lab.measures.items import Numbers
-    from foundation_lab.measures.measure import Figures
+    from foundation_lab.stream_metrics.items import Numbers
+    from foundation_lab.stream_metrics.measure import Figures
 
 _LOWER_BOUNDS: Final = "where work was still unfinished, the lines are lower bounds or have gaps"
 

@@ -14,17 +14,17 @@ from msgspec.structs import replace
 
 from foundation_lab.analytics.streams.account import Account, Client, client_of
 from foundation_lab.analytics.streams.counted import counted_stream
-from foundation_lab.measures.items import Items, State
-from foundation_lab.measures.measure import measure
-from foundation_lab.measures.periods import started_in
-from foundation_lab.measures.study import Study
-from foundation_lab.measures.tally import RunWork, tally_of
 from foundation_lab.recording.aggregates.aggregates import Aggregates, partial_aggregates
 from foundation_lab.recording.aggregates.followed import condensed, started_from
 from foundation_lab.recording.aggregates.sketch import Sample
 from foundation_lab.recording.work import from_aggregates
 from foundation_lab.recording.work.from_aggregates import CountedWork
 from foundation_lab.recording.work.kinds import MESSAGES, Work
+from foundation_lab.stream_metrics.items import Items, State
+from foundation_lab.stream_metrics.measure import measure
+from foundation_lab.stream_metrics.periods import started_in
+from foundation_lab.stream_metrics.study import Study
+from foundation_lab.stream_metrics.tally import RunWork, tally_of
 from foundation_lab.telemetry.events import queue, server
 
 if TYPE_CHECKING:

@@ -12,11 +12,11 @@ from typing import TYPE_CHECKING, Final, Literal
 import msgspec
 import polars as pl
 
-from foundation_lab.measures.items import LOST, UNKNOWN
 from foundation_lab.recording.storage.columnwise import conformed
 from foundation_lab.recording.work.journeys import parts
 from foundation_lab.recording.work.journeys.rows import journeys
 from foundation_lab.recording.work.kinds import AGENT_MESSAGES, MESSAGES, SESSIONS, Kind, Work
+from foundation_lab.stream_metrics.items import LOST, UNKNOWN
 from foundation_lab.telemetry.events import queue
 
 if TYPE_CHECKING:

@@ -13,8 +13,8 @@ import msgspec
 import numpy as np
 
 from foundation_lab.analytics.streams.ledger import items_of
-from foundation_lab.measures.items import Items
 from foundation_lab.recording.work.kinds import REQUESTS, Work
+from foundation_lab.stream_metrics.items import Items
 from foundation_lab.telemetry.events.workload import UsersChanged
 
 if TYPE_CHECKING:

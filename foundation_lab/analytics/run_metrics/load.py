@@ -25,10 +25,10 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from foundation_lab.analytics.streams.account import Account
-    from foundation_lab.measures.items import Items
     from foundation_lab.recording.aggregates.sketch import Floats
     from foundation_lab.recording.manifest.scenario_layout import ScenarioLayout
     from foundation_lab.recording.recording import Recording
+    from foundation_lab.stream_metrics.items import Items
 
 _QUIET: Final = 0.6
 """Below this utilisation, a single server forgets its empty start within 15 requests."""

@@ -44,21 +44,20 @@ from foundation_lab.analytics.streams import backlog as backlogs, counted
 from foundation_lab.analytics.streams.account import TOTAL, Account, Client, requests_in
 from foundation_lab.analytics.streams.end_to_end import longer_journeys
 from foundation_lab.analytics.streams.ledger import items_of
-from foundation_lab.measures.backlog import SMALLEST_BACKLOG
-from foundation_lab.measures.measure import measure as measure_study
-from foundation_lab.measures.periods import windows_between
-from foundation_lab.measures.study import Study
 from foundation_lab.recording import counts_over_time
 from foundation_lab.recording.aggregates.aggregates import Aggregates
 from foundation_lab.recording.aggregates.sketch import Sample
-from foundation_lab.recording.entities.counts import process_counts
-from foundation_lab.recording.failures.cautions import caution_on_totals, cautions_on_failures
+from foundation_lab.recording.declared_outcomes.cautions import (
+    caution_on_totals,
+    cautions_on_failures,
+)
 from foundation_lab.recording.faults.periods import fault_spans
 from foundation_lab.recording.frames.dataframes import actions_of
 from foundation_lab.recording.manifest.scenario_layout import ScenarioLayout
 from foundation_lab.recording.missing_data.advisories import advisories_on
 from foundation_lab.recording.objectives import names
 from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.simpy_processes.counts import process_counts
 from foundation_lab.recording.work import from_aggregates
 from foundation_lab.recording.work.custom_events import is_nested, own_work_of
 from foundation_lab.recording.work.custom_services import doubtful_utilisations
@@ -86,6 +85,10 @@ from foundation_lab.recording.work.kinds import (
     work_of,
 )
 from foundation_lab.recording.work.rows import unread_queues
+from foundation_lab.stream_metrics.backlog import SMALLEST_BACKLOG
+from foundation_lab.stream_metrics.measure import measure as measure_study
+from foundation_lab.stream_metrics.periods import windows_between
+from foundation_lab.stream_metrics.study import Study
 from foundation_lab.telemetry.events import fault, queue
 from foundation_lab.telemetry.events.simpy import has_simpy_events, is_simpy_model
 from foundation_lab.telemetry.masking import shown_text

@@ -28,10 +28,6 @@ from foundation_lab.analytics.streams.latency import known_figures
 from foundation_lab.analytics.streams.marking import USUAL, PairedTest, Thresholds, is_marked
 from foundation_lab.analytics.streams.significance import latency_difference
 from foundation_lab.errors import UnknownName, nearest
-from foundation_lab.measures import metrics as definitions
-from foundation_lab.measures.measure import measure, measure_tally
-from foundation_lab.measures.open_figures import bounds_of, gap_between, with_numbers
-from foundation_lab.measures.study import Study
 from foundation_lab.recording.aggregates import intervals
 from foundation_lab.recording.aggregates.intervals import IntervalEstimate
 from foundation_lab.recording.aggregates.tail_interval import reported_percentile
@@ -46,6 +42,10 @@ from foundation_lab.recording.work.kinds import (
     no_journeys_in_simpy,
     only_publish,
 )
+from foundation_lab.stream_metrics import metrics as definitions
+from foundation_lab.stream_metrics.measure import measure, measure_tally
+from foundation_lab.stream_metrics.open_figures import bounds_of, gap_between, with_numbers
+from foundation_lab.stream_metrics.study import Study
 from foundation_lab.telemetry import catalogue
 from foundation_lab.telemetry.events.queue import Published
 from foundation_lab.telemetry.events.simpy import is_simpy_model

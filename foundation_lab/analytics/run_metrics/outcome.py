@@ -18,8 +18,6 @@ from foundation_lab.analytics.run_metrics.load import (
 )
 from foundation_lab.analytics.streams import backlog as backlogs
 from foundation_lab.analytics.streams.account import Client
-from foundation_lab.measures.metrics import ADDED, QUANTILES
-from foundation_lab.measures.study import Replicate
 from foundation_lab.recording.aggregates.sketch import Sample
 from foundation_lab.recording.manifest.followed_work import Estimate
 from foundation_lab.recording.manifest.schema import Caution, Defect
@@ -31,6 +29,8 @@ from foundation_lab.recording.work.kinds import (
     SESSIONS,
     Kind,
 )
+from foundation_lab.stream_metrics.metrics import ADDED, QUANTILES
+from foundation_lab.stream_metrics.study import Replicate
 from foundation_lab.telemetry.events.simpy import known_unit
 from foundation_lab.units.model_time import TimeUnit
 

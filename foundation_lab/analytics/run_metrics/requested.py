@@ -18,15 +18,15 @@ from foundation_lab.analytics.objectives.judge import RunFigure
 from foundation_lab.analytics.run_metrics.outcome import Outcome
 from foundation_lab.analytics.run_metrics.resources import OF_SERVICES
 from foundation_lab.errors import UnknownName
-from foundation_lab.measures.metrics import METRICS
 from foundation_lab.recording.aggregates.sketch import Sample
-from foundation_lab.recording.failures.cautions import cautions_on_failures
+from foundation_lab.recording.declared_outcomes.cautions import cautions_on_failures
 from foundation_lab.recording.missing_data.cautions import gaps_in
 from foundation_lab.recording.objectives import names, parts
 from foundation_lab.recording.objectives.declaring import Objective
 from foundation_lab.recording.objectives.stored import objectives_in
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.work.kinds import JOURNEYS, LEADERLESS
+from foundation_lab.stream_metrics.metrics import METRICS
 from foundation_lab.telemetry import catalogue
 
 if TYPE_CHECKING:

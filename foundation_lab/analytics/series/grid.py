@@ -11,17 +11,17 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.analytics.stats.floats import Numbers, rounding_error, tolerance
-from foundation_lab.measures.items import ROUNDING
-from foundation_lab.measures.measure import measure
-from foundation_lab.measures.periods import windows_between
-from foundation_lab.measures.study import Study
+from foundation_lab.stream_metrics.items import ROUNDING
+from foundation_lab.stream_metrics.measure import measure
+from foundation_lab.stream_metrics.periods import windows_between
+from foundation_lab.stream_metrics.study import Study
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
     from foundation_lab.analytics.inputs.calendar_windows import Calendar
-    from foundation_lab.measures.items import Items
-    from foundation_lab.measures.measure import Figures
+    from foundation_lab.stream_metrics.items import Items
+    from foundation_lab.stream_metrics.measure import Figures
 
 STREAM: Final = "stream"
 SERVICE: Final = "service"

@@ -22,7 +22,7 @@ from foundation_lab.recording.sessions.table import timeline_of
 from foundation_lab.recording.storage.columnwise import conformed, filtered
 from foundation_lab.recording.storage.lookups import columns_at
 from foundation_lab.recording.traces.call_table import working_calls
-from foundation_lab.recording.traces.failures import (
+from foundation_lab.recording.traces.failure_origins.failures import (
     fatal_sessions,
     has_failed_sessions,
     with_root_errors,

@@ -10,7 +10,7 @@ from foundation_lab.units.values import NUMBER, PER_SECOND, SECONDS, SHARE
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
 
-    from foundation_lab.measures.items import Items
+    from foundation_lab.stream_metrics.items import Items
 
 RATE: Final = "rate"
 FAILURES: Final = "failures"

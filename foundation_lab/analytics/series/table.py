@@ -35,13 +35,13 @@ from foundation_lab.analytics.series.windows import round_window
 from foundation_lab.analytics.stats.floats import usual_step
 from foundation_lab.analytics.streams.streams import Stream, streams_of
 from foundation_lab.analytics.utilisation.reading import period_of
-from foundation_lab.measures.items import Items
 from foundation_lab.recording.calls.table import requests_among
 from foundation_lab.recording.events import Events
 from foundation_lab.recording.frames import dataframes
 from foundation_lab.recording.frames.time_units import has_unknown_unit
 from foundation_lab.recording.manifest.schema import SAMPLE
 from foundation_lab.recording.work.kinds import REQUESTS, kind_of_rows
+from foundation_lab.stream_metrics.items import Items
 from foundation_lab.units.clock import Moment
 from foundation_lab.units.formatting import Unit, count_text, nice_width, window_text
 from foundation_lab.units.values import NUMBER, PER_SECOND, SECONDS

@@ -7,7 +7,7 @@ from typing import Any, TypeAlias
 
 import numpy as np
 
-from foundation_lab.measures.metrics import percentile
+from foundation_lab.stream_metrics.metrics import percentile
 
 NumberList: TypeAlias = Sequence[float] | np.ndarray[Any, Any]
 """Several numbers, such as quantiles or bin edges."""

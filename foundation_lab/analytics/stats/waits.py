@@ -12,7 +12,7 @@ from typing import Final
 import numpy as np
 
 from foundation_lab.analytics.stats.floats import Numbers
-from foundation_lab.measures.items import ROUNDING
+from foundation_lab.stream_metrics.items import ROUNDING
 
 _SERVED_AT_ONCE: Final = 0.02
 """Values are pure waits if this share is 0. Even a server at 95 % load is idle more often."""

@@ -1,4 +1,4 @@
-"""The streams of a recording, as the tables of work that `foundation_lab.measures` evaluates.
+"""The streams of a recording, as the tables of work that `foundation_lab.stream_metrics` evaluates.
 
 Start with `streams`.
 

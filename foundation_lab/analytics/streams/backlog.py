@@ -16,16 +16,16 @@ from typing import TYPE_CHECKING, Final
 import numpy as np
 
 from foundation_lab.analytics.stats.short_arrays import median
-from foundation_lab.measures.backlog import (
+from foundation_lab.stream_metrics.backlog import (
     GROWTH,
     ends_high,
     is_backlog,
 )
-from foundation_lab.measures.durations import percentiles_of
+from foundation_lab.stream_metrics.durations import percentiles_of
 
 if TYPE_CHECKING:
     from foundation_lab.analytics.streams.account import Client
-    from foundation_lab.measures.items import Items
+    from foundation_lab.stream_metrics.items import Items
 
 _HELD_UP: Final = 3
 """Work is held up if it has waited for this multiple of the p95 latency. Of exponential durations,

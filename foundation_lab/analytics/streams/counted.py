@@ -7,10 +7,10 @@ from collections import Counter
 from typing import TYPE_CHECKING
 
 from foundation_lab.analytics.streams.account import TOTAL, Client, client_of, idle
-from foundation_lab.measures.measure import measure
-from foundation_lab.measures.study import Study
 from foundation_lab.recording.work import from_aggregates
 from foundation_lab.recording.work.overdue import together
+from foundation_lab.stream_metrics.measure import measure
+from foundation_lab.stream_metrics.study import Study
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

@@ -15,16 +15,16 @@ import numpy as np
 from foundation_lab.analytics.streams.account import Account
 from foundation_lab.analytics.streams.ledger import Ledger, items_of, ledger_with
 from foundation_lab.analytics.streams.streams import Stream, streams_of
-from foundation_lab.measures.items import ROUNDING
 from foundation_lab.recording.cache.remembered import once_per_run
-from foundation_lab.recording.entities.processes import repeated_kinds
 from foundation_lab.recording.excerpt import whole_run
 from foundation_lab.recording.objectives.selections import split_selection
+from foundation_lab.recording.simpy_processes.processes import repeated_kinds
 from foundation_lab.recording.work import kinds
 from foundation_lab.recording.work.declared.entities import declared_work, leading_work
 from foundation_lab.recording.work.journeys.members import unrelated_streams
 from foundation_lab.recording.work.journeys.rows import may_outlast_requests
 from foundation_lab.recording.work.kinds import JOURNEYS, PROCESSES, REQUESTS, Kind
+from foundation_lab.stream_metrics.items import ROUNDING
 from foundation_lab.units.formatting import natural_order
 
 if TYPE_CHECKING:

@@ -7,16 +7,16 @@ from typing import TYPE_CHECKING
 import numpy as np
 import polars as pl
 
-from foundation_lab.measures.items import Items
-from foundation_lab.measures.measure import measure
-from foundation_lab.measures.periods import windows_between
-from foundation_lab.measures.study import Study
 from foundation_lab.recording.missing_data.unknown_outcomes import have_failed
+from foundation_lab.stream_metrics.items import Items
+from foundation_lab.stream_metrics.measure import measure
+from foundation_lab.stream_metrics.periods import windows_between
+from foundation_lab.stream_metrics.study import Study
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from foundation_lab.measures.metrics import Metric
+    from foundation_lab.stream_metrics.metrics import Metric
 
 
 def measure_groups(rows: pl.DataFrame, keys: Sequence[str], *metrics: str | Metric) -> pl.DataFrame:

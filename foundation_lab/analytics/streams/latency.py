@@ -10,17 +10,17 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.analytics.results.description import Rate, Seconds, Share
-from foundation_lab.measures.measure import measure as measure_work
-from foundation_lab.measures.metrics import LATENCIES, LATENCY_COLUMNS, METRICS, QUANTILES
-from foundation_lab.measures.study import Study
-from foundation_lab.measures.tally import Tally as WorkTally
 from foundation_lab.recording.aggregates import aggregates
+from foundation_lab.stream_metrics.measure import measure as measure_work
+from foundation_lab.stream_metrics.metrics import LATENCIES, LATENCY_COLUMNS, METRICS, QUANTILES
+from foundation_lab.stream_metrics.study import Study
+from foundation_lab.stream_metrics.tally import Tally as WorkTally
 from foundation_lab.units.values import COUNT, PER_SECOND, SECONDS, SHARE
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Mapping
 
-    from foundation_lab.measures.measure import Metrics
+    from foundation_lab.stream_metrics.measure import Metrics
 
 
 _Struct = TypeVar("_Struct", bound=msgspec.Struct)

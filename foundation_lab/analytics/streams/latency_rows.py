@@ -11,11 +11,11 @@ from foundation_lab.analytics.inputs.frames import finite_rows
 from foundation_lab.analytics.inputs.rows import messages_instead, received_by_services, unmixed
 from foundation_lab.analytics.inputs.selection import of_client
 from foundation_lab.analytics.streams.ledger import items_of
-from foundation_lab.measures.items import DECIMALS, State
 from foundation_lab.recording.calls.table import has_calls
 from foundation_lab.recording.events import Events
 from foundation_lab.recording.missing_data.unknown_outcomes import have_failed
 from foundation_lab.recording.work.kinds import REQUESTS, Work, main_work
+from foundation_lab.stream_metrics.items import DECIMALS, State
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

@@ -11,7 +11,7 @@ from foundation_lab.analytics.streams.end_to_end import (
 )
 from foundation_lab.analytics.streams.ledger import items_of
 from foundation_lab.analytics.streams.streams import Stream, streams_of
-from foundation_lab.recording.causes.request_attributes import is_described
+from foundation_lab.recording.event_causes.request_attributes import is_described
 from foundation_lab.recording.objectives.selections import split_selection
 from foundation_lab.recording.traces.attributes import COLUMNS
 from foundation_lab.recording.work import kinds

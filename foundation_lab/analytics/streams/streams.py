@@ -9,13 +9,13 @@ from typing import TYPE_CHECKING
 import polars as pl
 
 from foundation_lab.analytics.streams.ledger import items_of, ledger_of, parts_of
-from foundation_lab.measures.items import Items
-from foundation_lab.measures.study import Study
 from foundation_lab.recording.frames.dataframes import with_facts_of
 from foundation_lab.recording.objectives.selections import Selection, selected_name, selected_words
 from foundation_lab.recording.sessions.labels import noun_for
 from foundation_lab.recording.storage.columnwise import filtered
 from foundation_lab.recording.work.kinds import SESSIONS, Kind, Work, work_named
+from foundation_lab.stream_metrics.items import Items
+from foundation_lab.stream_metrics.study import Study
 from foundation_lab.units.formatting import natural_order
 
 if TYPE_CHECKING:

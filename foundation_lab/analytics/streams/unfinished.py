@@ -19,14 +19,14 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 import numpy as np
 
 from foundation_lab.analytics.streams.backlog import Backlog, backlog_of
-from foundation_lab.measures.durations import percentiles_of
-from foundation_lab.measures.items import State
-from foundation_lab.measures.periods import started_in
+from foundation_lab.stream_metrics.durations import percentiles_of
+from foundation_lab.stream_metrics.items import State
+from foundation_lab.stream_metrics.periods import started_in
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from foundation_lab.measures.items import Items
+    from foundation_lab.stream_metrics.items import Items
 
 _TAIL: Final = 0.01
 """The fraction of work beyond p99. If more slow work than this is missing, the true p99 is too."""

@@ -12,10 +12,10 @@ from foundation_lab.analytics.results.description import Description, tabulate
 from foundation_lab.analytics.streams.latency import percentile_columns
 from foundation_lab.analytics.summaries.protocols import Protocol, protocols
 from foundation_lab.documents.table import Table
-from foundation_lab.measures.metrics import KEY_PERCENTILES
 from foundation_lab.recording.frames.time_units import formatter_of
 from foundation_lab.recording.sessions.absences import absences
 from foundation_lab.recording.sessions.table import NO_PROTOCOL, sessions_of
+from foundation_lab.stream_metrics.metrics import KEY_PERCENTILES
 from foundation_lab.units.values import COUNT, SECONDS, TEXT
 
 if TYPE_CHECKING:

@@ -53,7 +53,7 @@ class _Origins:
     def __init__(self, recording: Events) -> None:
         import polars as pl  # noqa: PLC0415  (as above; the other two import it)
 
-        from foundation_lab.recording.causes.parents import causes_of  # noqa: PLC0415
+        from foundation_lab.recording.event_causes.parents import causes_of  # noqa: PLC0415
         from foundation_lab.recording.storage.lookups import columns_at  # noqa: PLC0415
 
         self._causes = causes_of(recording)

@@ -23,10 +23,10 @@ from foundation_lab.analytics.summaries.usage import ServiceUsage, service_usage
 from foundation_lab.analytics.verdicts.run_verdicts import budget_table, table_of_verdicts
 from foundation_lab.analytics.verdicts.single_run import verdicts_of
 from foundation_lab.documents.table import Table
-from foundation_lab.measures.metrics import COLUMNS
 from foundation_lab.recording.cache.remembered import once_per_run
 from foundation_lab.recording.frames.time_units import formatter_of, has_unknown_unit
 from foundation_lab.recording.work.kinds import MESSAGES, REQUESTS
+from foundation_lab.stream_metrics.metrics import COLUMNS
 from foundation_lab.units.formatting import count_text
 from foundation_lab.units.values import COUNT, SECONDS, TEXT
 

@@ -10,14 +10,14 @@ import polars as pl
 
 from foundation_lab.analytics.results.description import Description, Time
 from foundation_lab.analytics.streams.ledger import items_of
-from foundation_lab.measures.items import State
-from foundation_lab.measures.periods import started_in
 from foundation_lab.recording.cache.remembered import once_per_run
 from foundation_lab.recording.counts_over_time import with_service
 from foundation_lab.recording.events import Events
 from foundation_lab.recording.missing_data.unknown_outcomes import HAS_FAILED
 from foundation_lab.recording.texts.redaction import shown_errors
 from foundation_lab.recording.work.kinds import Kind, work_named
+from foundation_lab.stream_metrics.items import State
+from foundation_lab.stream_metrics.periods import started_in
 from foundation_lab.telemetry.pattern import StoredName
 from foundation_lab.units.formatting import count_text, joined
 

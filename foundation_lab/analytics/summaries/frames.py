@@ -16,9 +16,9 @@ from foundation_lab.analytics.summaries.periods import Period, periods_by_fault
 from foundation_lab.analytics.summaries.protocols import Protocol, protocols
 from foundation_lab.analytics.summaries.timings import Timing, timings
 from foundation_lab.analytics.verdicts.single_run import verdicts_of
-from foundation_lab.measures.metrics import ADDED, QUANTILES
 from foundation_lab.recording.frames.dataframes import with_facts_of
 from foundation_lab.recording.frames.time_units import has_unknown_unit
+from foundation_lab.stream_metrics.metrics import ADDED, QUANTILES
 from foundation_lab.units.values import COUNT, SECONDS, SHARE, TEXT, TIME, OpenFigure
 
 if TYPE_CHECKING:

@@ -12,7 +12,7 @@ from foundation_lab.documents.table import Table
 from foundation_lab.recording.frames.time_units import formatter_of
 from foundation_lab.recording.missing_data.unknown_outcomes import have_failed
 from foundation_lab.recording.texts.redaction import shown_errors
-from foundation_lab.recording.traces.failures import with_roots_of_messages
+from foundation_lab.recording.traces.failure_origins.failures import with_roots_of_messages
 from foundation_lab.recording.work.kinds import MESSAGES, Work, work_named
 from foundation_lab.units.values import COUNT, SHARE, TEXT, TIME
 

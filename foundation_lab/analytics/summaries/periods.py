@@ -13,11 +13,11 @@ from foundation_lab.analytics.streams.account import SUCCESSES_ONLY
 from foundation_lab.analytics.streams.latency import known_figures, metric_columns, with_metrics
 from foundation_lab.analytics.streams.streams import study_of_run
 from foundation_lab.analytics.summaries.incidents import fault_plans, faults
-from foundation_lab.measures.measure import measure
-from foundation_lab.measures.metrics import COLUMNS, METRICS
 from foundation_lab.prose import plain
 from foundation_lab.recording.cache.remembered import once_per_run
 from foundation_lab.recording.faults.names import fault_labels, name_faults
+from foundation_lab.stream_metrics.measure import measure
+from foundation_lab.stream_metrics.metrics import COLUMNS, METRICS
 from foundation_lab.units.instants import passed
 from foundation_lab.units.values import Bounds
 

@@ -11,14 +11,14 @@ import polars as pl
 from foundation_lab.analytics.calls.overlaps import latest_earlier_end
 from foundation_lab.analytics.results.description import Description, Share
 from foundation_lab.analytics.streams.latency import Latency, percentile_columns
-from foundation_lab.measures.items import Items
-from foundation_lab.measures.measure import measure
-from foundation_lab.measures.metrics import LATENCIES
-from foundation_lab.measures.study import Study
 from foundation_lab.recording.cache.remembered import once_per_run
 from foundation_lab.recording.events import Events
 from foundation_lab.recording.missing_data.unknown_outcomes import HAS_FAILED
 from foundation_lab.recording.traces.attributes import imported_requests
+from foundation_lab.stream_metrics.items import Items
+from foundation_lab.stream_metrics.measure import measure
+from foundation_lab.stream_metrics.metrics import LATENCIES
+from foundation_lab.stream_metrics.study import Study
 from foundation_lab.telemetry import events
 
 NO_ROUTE = "(no route)"

@@ -13,11 +13,11 @@ from foundation_lab.analytics.results.description import Description, Seconds, S
 from foundation_lab.analytics.summaries.usage import by_queue
 from foundation_lab.analytics.utilisation.history import OF_SIMPY
 from foundation_lab.recording.cache.remembered import once_per_run
-from foundation_lab.recording.entities.counts import process_counts
-from foundation_lab.recording.entities.processes import is_recursive_call
-from foundation_lab.recording.entities.tables import processes_of
 from foundation_lab.recording.events import Events
 from foundation_lab.recording.excerpt import whole_run
+from foundation_lab.recording.simpy_processes.counts import process_counts
+from foundation_lab.recording.simpy_processes.processes import is_recursive_call
+from foundation_lab.recording.simpy_processes.tables import processes_of
 from foundation_lab.telemetry.events.simpy import ProcessChanged, ProcessWaited, ResourceChanged
 from foundation_lab.telemetry.store_facts import POOL, QUEUE
 

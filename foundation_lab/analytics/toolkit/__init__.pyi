@@ -40,12 +40,6 @@ from foundation_lab.analytics.toolkit.wording.unfinished import (
     growing_backlog as growing_backlog,
     where_it_grows as where_it_grows,
 )
-from foundation_lab.measures.measure import (
-    Figures as Figures,
-    Metrics as Metrics,
-    measure as measure,
-)
-from foundation_lab.measures.study import Replicate as Replicate, Study as Study
 from foundation_lab.prose import (
     Note as Note,
     code as code,
@@ -53,6 +47,12 @@ from foundation_lab.prose import (
     statement_of as statement_of,
 )
 from foundation_lab.recording.inputs.opening import DataPath as DataPath, opens_paths as opens_paths
+from foundation_lab.stream_metrics.measure import (
+    Figures as Figures,
+    Metrics as Metrics,
+    measure as measure,
+)
+from foundation_lab.stream_metrics.study import Replicate as Replicate, Study as Study
 from foundation_lab.units.clock import Moment as Moment
 from foundation_lab.units.values import (
     COEFFICIENT as COEFFICIENT,

@@ -22,10 +22,10 @@ from foundation_lab.analytics.toolkit.source import Source
 from foundation_lab.analytics.toolkit.survey import Survey, Variant
 from foundation_lab.analytics.toolkit.user_call import UserCall
 from foundation_lab.analytics.toolkit.wording.scope import system_of
-from foundation_lab.measures.study import Replicate, Study
 from foundation_lab.prose import code
 from foundation_lab.recording.cache.remembered import remembered
 from foundation_lab.recording.events import Events
+from foundation_lab.stream_metrics.study import Replicate, Study
 
 if TYPE_CHECKING:
     from foundation_lab.analytics.toolkit.survey import Summary
@@ -41,7 +41,7 @@ def study_of(analysis: str, data: Any, query: Query) -> tuple[Study, Survey[Repl
     has only tallies of the selected period and of the query's windows.
 
     >>> from foundation_lab import lab
-    >>> from foundation_lab.measures.measure import measure
+    >>> from foundation_lab.stream_metrics.measure import measure
     >>> runs = {seed: lab.run("first_run", seed=seed, until=1) for seed in (1, 2)}
     >>> study, _ = study_of("percentiles", runs, Query())
     >>> [(run.name, label.name) for run, label in measure(study, "setting", "stream").keys]

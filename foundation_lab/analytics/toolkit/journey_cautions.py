@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from foundation_lab.measures.items import ROUNDING
 from foundation_lab.prose import Note, code
-from foundation_lab.recording.failures.cautions import cautions_on_failures
+from foundation_lab.recording.declared_outcomes.cautions import cautions_on_failures
 from foundation_lab.recording.work import kinds
 from foundation_lab.recording.work.journeys.rows import untraced_workers
+from foundation_lab.stream_metrics.items import ROUNDING
 from foundation_lab.telemetry.events import queue, simpy
 from foundation_lab.telemetry.store_facts import QUEUE
 from foundation_lab.units.formatting import count_text, first_few

@@ -21,7 +21,7 @@ from foundation_lab.charts.shapes.bars import BarGroup, BarPanel, Histogram, bar
 from foundation_lab.charts.shapes.dots import DotColumn, Dots, dots
 from foundation_lab.charts.shapes.scale import first
 from foundation_lab.errors import warn_without_failing
-from foundation_lab.measures.open_figures import AT_LEAST, GAPS
+from foundation_lab.stream_metrics.open_figures import AT_LEAST, GAPS
 from foundation_lab.units.values import SECONDS, TEXT
 
 if TYPE_CHECKING:

@@ -18,9 +18,9 @@ from foundation_lab.analytics.streams.unfinished import Unfinished
 from foundation_lab.analytics.toolkit.subjects import Label
 from foundation_lab.analytics.toolkit.user_call import UserCall
 from foundation_lab.analytics.toolkit.windows import Windows
-from foundation_lab.measures.metrics import QUANTILES
 from foundation_lab.recording.frames import dataframes
 from foundation_lab.recording.inputs.opening import DataPath
+from foundation_lab.stream_metrics.metrics import QUANTILES
 from foundation_lab.units.clock import Moment
 from foundation_lab.units.values import Formatter
 

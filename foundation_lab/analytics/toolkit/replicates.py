@@ -7,19 +7,19 @@ from typing import TYPE_CHECKING, Final
 
 import numpy as np
 
-from foundation_lab.measures.durations import Durations
-from foundation_lab.measures.items import Items, Numbers
-from foundation_lab.measures.tally import RunWork, tally_of
 from foundation_lab.recording.aggregates.sketch import Sample
 from foundation_lab.recording.events import Events
+from foundation_lab.stream_metrics.durations import Durations
+from foundation_lab.stream_metrics.items import Items, Numbers
+from foundation_lab.stream_metrics.tally import RunWork, tally_of
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from foundation_lab.analytics.toolkit.source import Source
-    from foundation_lab.measures.periods import Period
-    from foundation_lab.measures.study import Replicate
-    from foundation_lab.measures.tally import Tally
+    from foundation_lab.stream_metrics.periods import Period
+    from foundation_lab.stream_metrics.study import Replicate
+    from foundation_lab.stream_metrics.tally import Tally
 
 MOST_ITEMS: Final = 10_000_000
 """Measuring this many items of a sweep takes about 500 MB. Beyond that, latencies are sketched."""

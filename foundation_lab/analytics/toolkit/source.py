@@ -38,12 +38,10 @@ from foundation_lab.analytics.toolkit.query import SERIES, STREAM, Query, Scope
 from foundation_lab.analytics.toolkit.subjects import Label, Subject
 from foundation_lab.analytics.utilisation.reading import period_of
 from foundation_lab.errors import UnknownName
-from foundation_lab.measures.items import UNKNOWN, Items, State
-from foundation_lab.measures.study import Replicate
 from foundation_lab.prose import Note, code
 from foundation_lab.recording.calls.roles import has_role
 from foundation_lab.recording.calls.table import has_calls
-from foundation_lab.recording.causes.request_attributes import is_described
+from foundation_lab.recording.event_causes.request_attributes import is_described
 from foundation_lab.recording.events import Events
 from foundation_lab.recording.excerpt import whole_run
 from foundation_lab.recording.frames import dataframes
@@ -63,6 +61,8 @@ from foundation_lab.recording.work.kinds import (
     work_of,
 )
 from foundation_lab.recording.work.service_calls import service_calls
+from foundation_lab.stream_metrics.items import UNKNOWN, Items, State
+from foundation_lab.stream_metrics.study import Replicate
 from foundation_lab.units.formatting import count_text
 from foundation_lab.units.values import NUMBER, SECONDS, Formatter
 

@@ -9,8 +9,6 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 import numpy as np
 import polars as pl
 
-from foundation_lab.measures.items import DECIMALS, ROUNDING, Items, State
-from foundation_lab.measures.periods import started_in
 from foundation_lab.recording.frames.dataframes import has_followed_work
 from foundation_lab.recording.missing_data.unknown_outcomes import are_unsure, lacks_outcomes
 from foundation_lab.recording.work import checks
@@ -23,6 +21,8 @@ from foundation_lab.recording.work.kinds import (
     work_named,
 )
 from foundation_lab.recording.work.leaderless import is_long
+from foundation_lab.stream_metrics.items import DECIMALS, ROUNDING, Items, State
+from foundation_lab.stream_metrics.periods import started_in
 from foundation_lab.telemetry.call_parts import OUTCOMES
 from foundation_lab.units.formatting import first_few
 from foundation_lab.units.values import SECONDS

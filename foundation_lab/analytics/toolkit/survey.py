@@ -23,10 +23,10 @@ from foundation_lab.analytics.toolkit.wording.scope import context_of_survey, sc
 from foundation_lab.documents.card import Card
 from foundation_lab.documents.cells import Cell, Worded
 from foundation_lab.documents.table import Column, Table
-from foundation_lab.measures.open_figures import bound_columns, without_open
 from foundation_lab.prose import sentence
 from foundation_lab.recording.frames.dataframes import backdrop_of_runs
 from foundation_lab.recording.work.kinds import DURATIONS
+from foundation_lab.stream_metrics.open_figures import bound_columns, without_open
 from foundation_lab.units.values import COUNT, NUMBER, TEXT, TIME, Formatter
 
 if TYPE_CHECKING:

@@ -9,7 +9,7 @@ from datetime import timedelta
 from typing import TYPE_CHECKING, Final, TypeAlias
 
 from foundation_lab.analytics.inputs.arguments import positive_seconds
-from foundation_lab.measures.items import DECIMALS, ROUNDING
+from foundation_lab.stream_metrics.items import DECIMALS, ROUNDING
 
 if TYPE_CHECKING:
     from foundation_lab.analytics.inputs.calendar_windows import Calendar

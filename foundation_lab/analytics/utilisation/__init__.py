@@ -4,7 +4,7 @@ The entry point is `reading`. To understand the calculation, start with `history
 representation that services and SimPy models share. Everything is vectorised across resources, so
 the cost hardly depends on how many there are.
 
-- `service_slots`, `simpy_models`: build a history from a recording.
+- `service_slots`, `simpy_resources`: build a history from a recording.
 - `custom_services`: the jobs of a user's services, and the services that declare none.
 - `prefetching`: counts a message's time in a prefetch buffer as part of its wait.
 - `statistics`, `bottleneck`: compute results from a history.

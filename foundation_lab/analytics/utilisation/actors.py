@@ -10,11 +10,11 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.analytics.utilisation.history import Array, Spans
-from foundation_lab.recording.causes.origins import origins_of, sequences
-from foundation_lab.recording.entities.processes import end_repeatedly
-from foundation_lab.recording.entities.tables import processes_of
+from foundation_lab.recording.event_causes.origins import origins_of, sequences
 from foundation_lab.recording.events import Events
 from foundation_lab.recording.manifest.schema import Facts
+from foundation_lab.recording.simpy_processes.processes import end_repeatedly
+from foundation_lab.recording.simpy_processes.tables import processes_of
 from foundation_lab.recording.storage.row_numbers import ends_of_chains
 from foundation_lab.telemetry.events import queue
 from foundation_lab.telemetry.events.simpy import is_simpy_model

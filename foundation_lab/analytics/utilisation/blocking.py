@@ -17,7 +17,7 @@ from foundation_lab.analytics.utilisation.history import (
     ratio,
     rounding_error,
 )
-from foundation_lab.recording.entities.arrays import keys
+from foundation_lab.recording.simpy_processes.arrays import keys
 from foundation_lab.telemetry.resource_facts import HOLDING
 from foundation_lab.telemetry.store_facts import QUEUE
 

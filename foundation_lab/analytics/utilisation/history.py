@@ -15,7 +15,7 @@ from typing import Any, Final, NamedTuple, TypeAlias
 
 import numpy as np
 
-from foundation_lab.recording.entities.arrays import keys
+from foundation_lab.recording.simpy_processes.arrays import keys
 from foundation_lab.telemetry.resource_facts import BUFFERED, HOLDING, NO_EVENT, PHASES
 from foundation_lab.telemetry.store_facts import STOCK
 

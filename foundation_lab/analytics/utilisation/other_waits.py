@@ -19,9 +19,9 @@ from foundation_lab.analytics.utilisation.history import (
     UsageHistory,
     UsedResource,
 )
-from foundation_lab.recording.entities.arrays import OwnerIndex, marked
-from foundation_lab.recording.entities.tables import processes_of, requests_of, sleeps_of
 from foundation_lab.recording.events import Events
+from foundation_lab.recording.simpy_processes.arrays import OwnerIndex, marked
+from foundation_lab.recording.simpy_processes.tables import processes_of, requests_of, sleeps_of
 from foundation_lab.telemetry.events import coordination
 from foundation_lab.telemetry.events.simpy import is_simpy_model
 from foundation_lab.telemetry.resource_facts import GRANTED, WAITING

@@ -27,12 +27,12 @@ from foundation_lab.analytics.utilisation.history import (
 )
 from foundation_lab.analytics.utilisation.other_waits import with_other_waits
 from foundation_lab.analytics.utilisation.service_slots import history_of_services
-from foundation_lab.analytics.utilisation.simpy_models.resources import (
+from foundation_lab.analytics.utilisation.simpy_resources.resources import (
     COLUMNS,
     has_first_states,
     history_of_changes,
 )
-from foundation_lab.analytics.utilisation.simpy_models.stores import (
+from foundation_lab.analytics.utilisation.simpy_resources.stores import (
     ByRole,
     by_role,
     history_of_items,

@@ -22,7 +22,7 @@ from foundation_lab.analytics.results.captions import About, described
 from foundation_lab.analytics.utilisation.bottleneck import Bottleneck
 from foundation_lab.analytics.utilisation.history import Array, UsedResource, ratio
 from foundation_lab.analytics.utilisation.reading import Usage
-from foundation_lab.analytics.utilisation.simpy_models.resources import (
+from foundation_lab.analytics.utilisation.simpy_resources.resources import (
     COLUMNS,
     by_group,
     has_first_states,

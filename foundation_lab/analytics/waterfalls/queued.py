@@ -16,11 +16,11 @@ from typing import TYPE_CHECKING, Any, Final
 import polars as pl
 
 from foundation_lab.analytics.waterfalls.legs import IN_FLIGHT, Leg, wait_for
-from foundation_lab.measures.items import ROUNDING
 from foundation_lab.recording.excerpt import whole_run
 from foundation_lab.recording.work.deliveries import deliveries_of
 from foundation_lab.recording.work.journeys.parts import with_origins
 from foundation_lab.recording.work.rows import unread_queues
+from foundation_lab.stream_metrics.items import ROUNDING
 from foundation_lab.telemetry.events import queue
 
 if TYPE_CHECKING:

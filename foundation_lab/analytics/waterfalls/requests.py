@@ -20,7 +20,7 @@ from foundation_lab.recording.calls.roles import (
     leaf_kinds,
 )
 from foundation_lab.recording.calls.table import requests_among
-from foundation_lab.recording.causes.parents import causes_of
+from foundation_lab.recording.event_causes.parents import causes_of
 from foundation_lab.recording.excerpt import excerpt
 from foundation_lab.recording.storage.lookups import columns_at
 from foundation_lab.recording.traces.attributes import attribute_texts, shown_calls, with_routes

@@ -20,7 +20,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias
 from foundation_lab.analytics.calls.call_trees import path_steps
 from foundation_lab.analytics.waterfalls.legs import IN_FLIGHT, WAITING
 from foundation_lab.charts.shapes.waterfall import Phase
-from foundation_lab.measures.items import ROUNDING
+from foundation_lab.stream_metrics.items import ROUNDING
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence

@@ -23,12 +23,11 @@ from foundation_lab.analytics.waterfalls.legs import (
     wait_for,
 )
 from foundation_lab.analytics.waterfalls.queued import message_legs
-from foundation_lab.measures.items import ROUNDING
 from foundation_lab.recording.calls.roles import kinds_with_role, leaf_kinds
-from foundation_lab.recording.causes.origins import NO_EVENT, origins_of, sequences
-from foundation_lab.recording.entities import steps as entity_steps
+from foundation_lab.recording.event_causes.origins import NO_EVENT, origins_of, sequences
 from foundation_lab.recording.excerpt import whole_run
 from foundation_lab.recording.sessions.table import TOO_LATE, may_have_sessions, sessions_of
+from foundation_lab.recording.simpy_processes import steps as entity_steps
 from foundation_lab.recording.storage.lookups import events_with_ids
 from foundation_lab.recording.work.custom_services import undeclared_services
 from foundation_lab.recording.work.declared import span_steps
@@ -42,6 +41,7 @@ from foundation_lab.recording.work.kinds import (
     Work,
     has_entities,
 )
+from foundation_lab.stream_metrics.items import ROUNDING
 from foundation_lab.telemetry.events import coordination, model, queue, retry
 from foundation_lab.telemetry.resource_facts import has_unobserved
 

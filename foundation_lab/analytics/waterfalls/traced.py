@@ -20,12 +20,12 @@ from foundation_lab.analytics.waterfalls.legs import (
     leg_of,
     wait_for,
 )
-from foundation_lab.measures.items import ROUNDING
 from foundation_lab.recording.storage.row_numbers import ends_of_chains
 from foundation_lab.recording.traces.attributes import shown_calls
 from foundation_lab.recording.traces.call_table import served_calls
 from foundation_lab.recording.work.declared.span_table import span_table
 from foundation_lab.recording.work.kinds import MESSAGES, Work
+from foundation_lab.stream_metrics.items import ROUNDING
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Hashable

@@ -19,7 +19,6 @@ from foundation_lab.charts.drawing.texts import (
     without_middle,
 )
 from foundation_lab.charts.shapes.waterfall import MODEL_TIME, Phase, Waterfall, WaterfallRow
-from foundation_lab.measures.items import ROUNDING
 from foundation_lab.prose import code, of_stream, plain, statement_of
 from foundation_lab.recording.excerpt import whole_run
 from foundation_lab.recording.faults.names import name_faults
@@ -27,6 +26,7 @@ from foundation_lab.recording.frames.dataframes import actions_of
 from foundation_lab.recording.frames.time_units import has_unknown_unit
 from foundation_lab.recording.reprs import name_of
 from foundation_lab.recording.sessions.table import TOO_LATE
+from foundation_lab.stream_metrics.items import ROUNDING
 from foundation_lab.units.formatting import (
     count_text,
     duration_text,

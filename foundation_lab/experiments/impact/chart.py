@@ -27,8 +27,8 @@ if TYPE_CHECKING:
     from foundation_lab.analytics.series.grid import Grid
     from foundation_lab.charts.drawing.chart import Chart
     from foundation_lab.experiments.impact.result import Impact
-    from foundation_lab.measures.items import Items
-    from foundation_lab.measures.measure import Figures
+    from foundation_lab.stream_metrics.items import Items
+    from foundation_lab.stream_metrics.measure import Figures
 
 _Figure: TypeAlias = Literal["failed", "mean", "started", "in_flight"]
 

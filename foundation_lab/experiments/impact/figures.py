@@ -17,9 +17,9 @@ from foundation_lab.documents.blocks import KeyFigure
 from foundation_lab.documents.cells import movement
 from foundation_lab.experiments.impact.ranking import leading_metric
 from foundation_lab.experiments.impact.wording import fault_name, subject_of, times_of
-from foundation_lab.measures.metrics import KEY_PERCENTILES, LATENCIES, UNITS
-from foundation_lab.measures.open_figures import bounds_of
 from foundation_lab.prose import code
+from foundation_lab.stream_metrics.metrics import KEY_PERCENTILES, LATENCIES, UNITS
+from foundation_lab.stream_metrics.open_figures import bounds_of
 from foundation_lab.units.formatting import count_text
 from foundation_lab.units.values import COUNT, SECONDS, Bounds, is_number
 

@@ -37,7 +37,7 @@ from foundation_lab.experiments.impact.violations import (
     with_violations,
 )
 from foundation_lab.experiments.impact.wording import on_new_miss
-from foundation_lab.recording.failures.cautions import cautions_on_failures
+from foundation_lab.recording.declared_outcomes.cautions import cautions_on_failures
 from foundation_lab.recording.faults.names import fault_labels
 from foundation_lab.recording.frames.time_units import formatter_of
 from foundation_lab.recording.missing_data.advisories import advisories_on

@@ -22,16 +22,16 @@ from foundation_lab.documents.table import Column, Table
 from foundation_lab.experiments.impact import wording
 from foundation_lab.experiments.impact.figures import fault_figures, violation_figures
 from foundation_lab.experiments.impact.ranking import leading_row
-from foundation_lab.measures.items import ROUNDING
-from foundation_lab.measures.metrics import ADDED, KEY_PERCENTILES, UNITS
-from foundation_lab.measures.open_figures import (
+from foundation_lab.prose import plain, sentence
+from foundation_lab.recording.frames.dataframes import actions_of
+from foundation_lab.recording.frames.time_units import formatter_of
+from foundation_lab.stream_metrics.items import ROUNDING
+from foundation_lab.stream_metrics.metrics import ADDED, KEY_PERCENTILES, UNITS
+from foundation_lab.stream_metrics.open_figures import (
     bounds_of,
     with_bounds,
     without_open,
 )
-from foundation_lab.prose import plain, sentence
-from foundation_lab.recording.frames.dataframes import actions_of
-from foundation_lab.recording.frames.time_units import formatter_of
 from foundation_lab.units.formatting import count_text
 from foundation_lab.units.values import COUNT, TEXT, TIME, Formatter
 

@@ -17,12 +17,12 @@ from foundation_lab.analytics.toolkit.wording.phrases import (
 from foundation_lab.charts.drawing.texts import LONGEST_NAME, start_of
 from foundation_lab.documents.cells import Remarked, Strong
 from foundation_lab.experiments.impact.ranking import leading_metric
-from foundation_lab.measures.metrics import UNITS
-from foundation_lab.measures.open_figures import bounds_of
 from foundation_lab.prose import code, sentence
 from foundation_lab.recording.faults.names import name_faults
 from foundation_lab.recording.objectives.selections import split_selection
 from foundation_lab.recording.work.kinds import KINDS
+from foundation_lab.stream_metrics.metrics import UNITS
+from foundation_lab.stream_metrics.open_figures import bounds_of
 from foundation_lab.telemetry.fault_kinds import traits_of
 from foundation_lab.units.formatting import count_text, first_few, plural
 from foundation_lab.units.values import OpenFigure

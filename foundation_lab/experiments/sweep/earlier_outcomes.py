@@ -22,9 +22,9 @@ from foundation_lab.analytics.run_metrics.metrics import MET
 from foundation_lab.analytics.run_metrics.outcome import BUILT_IN, Outcome
 from foundation_lab.analytics.run_metrics.requested import REQUESTED
 from foundation_lab.analytics.streams.backlog import Backlog
-from foundation_lab.measures.metrics import LATENCIES, METRICS
 from foundation_lab.recording.manifest.schema import Caution
 from foundation_lab.recording.objectives import names
+from foundation_lab.stream_metrics.metrics import LATENCIES, METRICS
 from foundation_lab.telemetry.events import replica
 from foundation_lab.telemetry.events.queue import Refused
 from foundation_lab.telemetry.events.service import Restarted, Stopped

@@ -84,7 +84,6 @@ from foundation_lab.experiments.sweep.display.verdicts import (
     with_final_success,
 )
 from foundation_lab.experiments.sweep.display.view import SweepView, blocks_of
-from foundation_lab.measures.open_figures import bounds_of
 from foundation_lab.output.reservation import expanded
 from foundation_lab.prose import code, prefixed, printable_note
 from foundation_lab.recording.aggregates.intervals import IntervalEstimate, wilson
@@ -93,6 +92,7 @@ from foundation_lab.recording.objectives import parts
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.work.kinds import JOURNEYS
 from foundation_lab.simulation.checks.finished_runs import free_finished_runs
+from foundation_lab.stream_metrics.open_figures import bounds_of
 from foundation_lab.units.formatting import natural_order
 
 if TYPE_CHECKING:

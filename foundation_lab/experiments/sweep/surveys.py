@@ -15,9 +15,9 @@ from foundation_lab.analytics.toolkit.survey import Survey, Variant
 from foundation_lab.analytics.toolkit.windows import TooManyWindows
 from foundation_lab.experiments.sweep.cautions.sample_size import on_clustered_tails
 from foundation_lab.experiments.sweep.reruns import Run, repeat
-from foundation_lab.measures.study import Replicate
 from foundation_lab.prose import code, printable_note
 from foundation_lab.recording.frames.dataframes import backdrop_of_seeds
+from foundation_lab.stream_metrics.study import Replicate
 from foundation_lab.units.formatting import count_text
 
 if TYPE_CHECKING:

@@ -11,7 +11,7 @@ from typing import Final
 
 import polars as pl
 
-from foundation_lab.recording.causes.parents import enclosing_calls
+from foundation_lab.recording.event_causes.parents import enclosing_calls
 
 _MOST_SKEW: Final = 1.0
 """The largest shift in seconds that is put down to clocks. Servers that synchronise their clocks

@@ -7,14 +7,14 @@ from typing import TYPE_CHECKING
 import numpy as np
 from msgspec.structs import replace
 
-from foundation_lab.measures.durations import Batch
-from foundation_lab.measures.items import ROUNDING, UNKNOWN, State
 from foundation_lab.recording.aggregates.sketch import places_of
+from foundation_lab.stream_metrics.durations import Batch
+from foundation_lab.stream_metrics.items import ROUNDING, UNKNOWN, State
 
 if TYPE_CHECKING:
-    from foundation_lab.measures.items import Numbers
     from foundation_lab.recording.manifest.followed_work import FollowedWork, StateName
     from foundation_lab.recording.manifest.schema import Facts
+    from foundation_lab.stream_metrics.items import Numbers
 
 
 def condensed(facts: Facts) -> Facts:

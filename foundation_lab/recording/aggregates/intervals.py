@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 import numpy as np
 
-from foundation_lab.measures.durations import Durations
 from foundation_lab.recording.aggregates.sketch import numbers_at
+from foundation_lab.stream_metrics.durations import Durations
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

@@ -20,7 +20,7 @@ from typing import TYPE_CHECKING, Final, Self
 import msgspec
 import numpy as np
 
-from foundation_lab.measures.durations import Batch
+from foundation_lab.stream_metrics.durations import Batch
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence

@@ -16,7 +16,7 @@ from foundation_lab import errors
 from foundation_lab.output.memory import free_bytes
 from foundation_lab.recording.cache.remembered import forget, if_remembered, remembered
 from foundation_lab.recording.calls.roles import call_parts, has_role, kinds_with_role, leaf_kinds
-from foundation_lab.recording.causes.parents import enclosing_calls, spans_of
+from foundation_lab.recording.event_causes.parents import enclosing_calls, spans_of
 from foundation_lab.recording.manifest.followed_work import ItemFailure
 from foundation_lab.recording.storage.columnwise import conformed, constant, empty
 from foundation_lab.recording.storage.row_numbers import or_null

@@ -16,7 +16,7 @@ import polars as pl
 
 from foundation_lab.recording.cache.remembered import once_per_run
 from foundation_lab.recording.calls.roles import call_parts, leaf_kinds, resource_kinds
-from foundation_lab.recording.causes.parents import enclosing_brackets
+from foundation_lab.recording.event_causes.parents import enclosing_brackets
 from foundation_lab.recording.excerpt import excerpt, sequences_in_whole
 from foundation_lab.recording.storage.lookups import events_with_ids
 from foundation_lab.telemetry.resource_facts import NO_EVENT, SPAN_FIELDS, WITHDRAWN

@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 StateName: TypeAlias = Literal[
     "LATE_OK", "LATE_FAILED", "STUCK", "OVERDUE", "DRAINING", "IN_FLIGHT"
 ]
-"""The stored name of a `measures.items.State` of unfinished work."""
+"""The stored name of a `stream_metrics.items.State` of unfinished work."""
 
 
 class ItemFailure(NamedTuple):

@@ -339,7 +339,7 @@ class Facts(msgspec.Struct, frozen=True):
         sent: The notifications that were sent to servers. They are not events, because the digest
             must not depend on a server.
         exact_parents: Whether the events determine the parent of every call; false in older
-            recordings. See `foundation_lab.recording.causes.parents`.
+            recordings. See `foundation_lab.recording.event_causes.parents`.
         notes: What was understood of the files: totals, formats, columns and assumptions.
         sample_rate: The share of all traces that the recording has, if it is known to be below 1.
         revision: The `REVISION` of the events of a run; 0 if the recording does not state it.

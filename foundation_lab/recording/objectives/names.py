@@ -13,8 +13,8 @@ from collections.abc import Iterable
 from typing import Final, Literal, NamedTuple, TypeAlias
 
 from foundation_lab.errors import UnknownName, nearest
-from foundation_lab.measures.metrics import METRICS, QUANTILES
 from foundation_lab.recording.objectives.selections import selected_name, split_selection
+from foundation_lab.stream_metrics.metrics import METRICS, QUANTILES
 from foundation_lab.units.model_time import TimeUnit, has_unit, to_seconds
 from foundation_lab.units.quantities import as_seconds
 from foundation_lab.units.values import PER_SECOND, SECONDS, SHARE

@@ -17,5 +17,5 @@ The other modules are:
 - `attributes`: exposes routes and attributes as columns.
 - `messaging`: reads the messaging attributes of a span.
 - `balancers`: lists the replicas behind each load balancer.
-- `failures`: finds the call in which a failure began.
+- `failure_origins`: finds the call in which a failure began.
 """

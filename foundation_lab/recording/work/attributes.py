@@ -13,7 +13,7 @@ import polars as pl
 
 from foundation_lab.errors import UnknownName
 from foundation_lab.recording.cache.remembered import once_per_recording
-from foundation_lab.recording.causes.request_attributes import is_described
+from foundation_lab.recording.event_causes.request_attributes import is_described
 from foundation_lab.recording.excerpt import whole_run
 from foundation_lab.recording.traces.attributes import (
     attribute_texts,

@@ -13,8 +13,8 @@ from typing import TYPE_CHECKING
 import numpy as np
 import polars as pl
 
-from foundation_lab.measures.items import ROUNDING
 from foundation_lab.recording.excerpt import whole_run
+from foundation_lab.stream_metrics.items import ROUNDING
 from foundation_lab.telemetry.events.queue import (
     Acknowledged,
     Delivered,

@@ -10,11 +10,11 @@ from typing import TYPE_CHECKING, Final
 
 import polars as pl
 
-from foundation_lab.measures.items import ROUNDING
 from foundation_lab.recording import excerpt
 from foundation_lab.recording.manifest.schema import EarlierWork
 from foundation_lab.recording.missing_data.unknown_outcomes import HAS_FAILED
 from foundation_lab.recording.work.kinds import REQUESTS, Work, work_named, work_of
+from foundation_lab.stream_metrics.items import ROUNDING
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence

@@ -7,15 +7,15 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 import numpy as np
 import polars as pl
 
-from foundation_lab.measures.items import DECIMALS, ROUNDING, State
 from foundation_lab.recording.aggregates.followed import unpacked
+from foundation_lab.stream_metrics.items import DECIMALS, ROUNDING, State
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
 
-    from foundation_lab.measures.items import Numbers
     from foundation_lab.recording.manifest.followed_work import Estimate, FollowedWork, StateName
     from foundation_lab.recording.manifest.schema import Facts
+    from foundation_lab.stream_metrics.items import Numbers
 
 NEVER_ENDED: Final = (State.STUCK, State.OVERDUE)
 """The states of the work that is stuck, or looks so."""

@@ -7,14 +7,14 @@ from typing import TYPE_CHECKING, Final
 import numpy as np
 import polars as pl
 
-from foundation_lab.measures.items import State
 from foundation_lab.recording.excerpt import whole_run
 from foundation_lab.recording.storage.columnwise import conformed
 from foundation_lab.recording.work.final_states import places_of
+from foundation_lab.stream_metrics.items import State
 
 if TYPE_CHECKING:
-    from foundation_lab.measures.items import Numbers
     from foundation_lab.recording.work.kinds import Work
+    from foundation_lab.stream_metrics.items import Numbers
 
 _OUTCOMES: Final = {State.LATE_OK: "ok", State.LATE_FAILED: "error", State.STUCK: "error"}
 

@@ -13,9 +13,6 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 import numpy as np
 
-from foundation_lab.measures.durations import Batch
-from foundation_lab.measures.items import UNKNOWN, State
-from foundation_lab.measures.tally import Tally
 from foundation_lab.recording.aggregates.aggregates import Aggregates, merged
 from foundation_lab.recording.aggregates.followed import listed_in
 from foundation_lab.recording.aggregates.moments import Moments
@@ -26,6 +23,9 @@ from foundation_lab.recording.frames.time_units import has_own_clock
 from foundation_lab.recording.manifest.followed_work import ItemFailure
 from foundation_lab.recording.sessions.labels import noun_for
 from foundation_lab.recording.work import custom_events, final_states, kinds, overdue
+from foundation_lab.stream_metrics.durations import Batch
+from foundation_lab.stream_metrics.items import UNKNOWN, State
+from foundation_lab.stream_metrics.tally import Tally
 from foundation_lab.telemetry.context import OUTCOME_OF_EXCEPTION
 from foundation_lab.telemetry.event import catalogue
 from foundation_lab.telemetry.events import coordination, history, model, queue, request, server

@@ -28,9 +28,9 @@ from typing import TYPE_CHECKING, Final
 import numpy as np
 import polars as pl
 
-from foundation_lab.measures.items import ROUNDING
 from foundation_lab.recording.sessions.absences import absences
 from foundation_lab.recording.work.rows import CORE
+from foundation_lab.stream_metrics.items import ROUNDING
 from foundation_lab.telemetry.events import agent, coordination
 from foundation_lab.telemetry.pattern import StoredName
 

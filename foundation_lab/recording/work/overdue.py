@@ -58,7 +58,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 import numpy as np
 
-from foundation_lab.measures.backlog import SMALLEST_BACKLOG, ends_high
+from foundation_lab.stream_metrics.backlog import SMALLEST_BACKLOG, ends_high
 from foundation_lab.telemetry.events import fault
 from foundation_lab.telemetry.resource_facts import WAITING
 from foundation_lab.units.instants import reached

@@ -8,9 +8,8 @@ from typing import TYPE_CHECKING, cast
 import polars as pl
 from msgspec.structs import replace
 
-from foundation_lab.measures.items import ROUNDING, UNKNOWN, State
 from foundation_lab.recording import excerpt
-from foundation_lab.recording.causes.request_attributes import is_described
+from foundation_lab.recording.event_causes.request_attributes import is_described
 from foundation_lab.recording.manifest.followed_work import FollowedWork, packed
 from foundation_lab.recording.manifest.schema import WholeRun
 from foundation_lab.recording.work.earlier import under_way_at
@@ -18,6 +17,7 @@ from foundation_lab.recording.work.estimates import estimates_in
 from foundation_lab.recording.work.kinds import Work, has_clients, work_named, work_of
 from foundation_lab.recording.work.period_filter import Interval, events_in
 from foundation_lab.recording.work.rows import unread_queues
+from foundation_lab.stream_metrics.items import ROUNDING, UNKNOWN, State
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

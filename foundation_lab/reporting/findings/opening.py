@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final
 
 from foundation_lab.analytics.overview.figures import figures_of
 from foundation_lab.prose import statement_of
-from foundation_lab.recording.failures.cautions import cautions_on_failures
+from foundation_lab.recording.declared_outcomes.cautions import cautions_on_failures
 from foundation_lab.recording.missing_data.advisories import advisories_on
 from foundation_lab.recording.missing_data.cautions import gaps_in
 from foundation_lab.reporting.findings import agents, simulations

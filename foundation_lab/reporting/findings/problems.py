@@ -18,10 +18,6 @@ from foundation_lab.analytics.streams.streams import streams_of
 from foundation_lab.analytics.summaries.fields import summaries
 from foundation_lab.analytics.summaries.services.limits import Queue
 from foundation_lab.analytics.summaries.usage import may_end_with_backlog, service_usage
-from foundation_lab.measures.backlog import SMALLEST_BACKLOG
-from foundation_lab.measures.items import ROUNDING, Items, State
-from foundation_lab.measures.measure import measure
-from foundation_lab.measures.study import Study
 from foundation_lab.recording.work.custom_events import outermost_work
 from foundation_lab.recording.work.kinds import (
     AGENT_MESSAGES,
@@ -36,6 +32,10 @@ from foundation_lab.recording.work.kinds import (
 )
 from foundation_lab.recording.work.rows import unread_queues
 from foundation_lab.reporting.findings.requests import USUAL_FAILURES
+from foundation_lab.stream_metrics.backlog import SMALLEST_BACKLOG
+from foundation_lab.stream_metrics.items import ROUNDING, Items, State
+from foundation_lab.stream_metrics.measure import measure
+from foundation_lab.stream_metrics.study import Study
 
 if TYPE_CHECKING:
     from collections.abc import Container, Iterable, Iterator, Sequence

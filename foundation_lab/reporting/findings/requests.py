@@ -8,16 +8,19 @@ from typing import TYPE_CHECKING, Final
 import polars as pl
 
 from foundation_lab.analytics.summaries.failures import on_unfinished_failures
-from foundation_lab.measures.items import ROUNDING, Items
-from foundation_lab.measures.measure import Metrics, measure_stream
-from foundation_lab.measures.metrics import KEY_PERCENTILES, METRICS
 from foundation_lab.prose import Verbatim, code, sentences
 from foundation_lab.recording.missing_data.unknown_outcomes import HAS_FAILED
 from foundation_lab.recording.texts.redaction import shown_errors
 from foundation_lab.recording.traces.attributes import with_routes
-from foundation_lab.recording.traces.failures import with_root_errors, with_roots_of_requests
+from foundation_lab.recording.traces.failure_origins.failures import (
+    with_root_errors,
+    with_roots_of_requests,
+)
 from foundation_lab.recording.work.kinds import REQUESTS
 from foundation_lab.reporting.findings.wording import Line, listed
+from foundation_lab.stream_metrics.items import ROUNDING, Items
+from foundation_lab.stream_metrics.measure import Metrics, measure_stream
+from foundation_lab.stream_metrics.metrics import KEY_PERCENTILES, METRICS
 from foundation_lab.units.formatting import duration_text, joined, share_text
 
 if TYPE_CHECKING:

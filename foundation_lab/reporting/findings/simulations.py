@@ -26,7 +26,6 @@ from foundation_lab.documents.card import Card
 from foundation_lab.experiments.impact.ranking import leading_row
 from foundation_lab.experiments.impact.table import fault_card, reaction_lines
 from foundation_lab.experiments.impact.wording import noun_of
-from foundation_lab.measures.items import State
 from foundation_lab.prose import code, sentence, sentences
 from foundation_lab.recording.frames.time_units import formatter_of
 from foundation_lab.recording.manifest.schema import COUNTEREXAMPLE
@@ -43,6 +42,7 @@ from foundation_lab.reporting.findings.problems import (
 )
 from foundation_lab.reporting.findings.requests import all_errors, described
 from foundation_lab.reporting.findings.wording import LISTED, Answer, Line, listed
+from foundation_lab.stream_metrics.items import State
 from foundation_lab.units.formatting import count_text, duration_text, share_text
 
 if TYPE_CHECKING:

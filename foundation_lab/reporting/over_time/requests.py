@@ -23,12 +23,12 @@ from foundation_lab.charts.shapes.curve_marks import MOST_LINES
 from foundation_lab.charts.shapes.curves import Panel
 from foundation_lab.charts.shapes.lines import lines
 from foundation_lab.errors import UnknownName
-from foundation_lab.measures.items import Items
 from foundation_lab.recording.calls.table import finished_requests
 from foundation_lab.recording.missing_data.unknown_outcomes import have_failed
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.reprs import sample_text
 from foundation_lab.recording.work.kinds import REQUESTS, work_named
+from foundation_lab.stream_metrics.items import Items
 from foundation_lab.telemetry.call_parts import OUTCOMES
 from foundation_lab.units.clock import Moment
 from foundation_lab.units.formatting import count_text

@@ -11,7 +11,7 @@ from foundation_lab.analytics.verdicts.run_verdicts import verdict_table
 from foundation_lab.documents import html
 from foundation_lab.documents.blocks import Context, Paragraph, Role, Section, without_repeats
 from foundation_lab.recording.cache.remembered import once_per_run
-from foundation_lab.recording.failures.cautions import cautions_on_failures
+from foundation_lab.recording.declared_outcomes.cautions import cautions_on_failures
 from foundation_lab.recording.reprs import name_of
 from foundation_lab.reporting.findings.evidence import Evidence
 from foundation_lab.reporting.run_report import source

@@ -11,9 +11,9 @@ from foundation_lab.analytics.summaries.services.kinds import SERVICE_KINDS
 from foundation_lab.analytics.verdicts.run_verdicts import budget_table
 from foundation_lab.documents.blocks import Paragraph, Role, Section
 from foundation_lab.experiments.impact.table import fault_sheet
-from foundation_lab.measures.metrics import KEY_PERCENTILES, LATENCY_COLUMNS, METRICS
 from foundation_lab.prose import code
 from foundation_lab.reporting.run_report.request import Medium
+from foundation_lab.stream_metrics.metrics import KEY_PERCENTILES, LATENCY_COLUMNS, METRICS
 from foundation_lab.telemetry.event import event_text
 from foundation_lab.units.values import TEXT
 

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Literal
 
 from foundation_lab.documents.blocks import KeyFigures, Paragraph, Role, Section
 from foundation_lab.prose import Verbatim
-from foundation_lab.recording.failures.cautions import cautions_on_failures
+from foundation_lab.recording.declared_outcomes.cautions import cautions_on_failures
 from foundation_lab.recording.missing_data.cautions import gaps_in
 from foundation_lab.reporting.findings.opening import is_minor
 from foundation_lab.reporting.run_report import analyses, source, tables

@@ -13,7 +13,6 @@ from foundation_lab.analytics.calls.groups import AGENTS, BALANCER, ServiceGroup
 from foundation_lab.analytics.overview.levels import capacities
 from foundation_lab.analytics.streams.ledger import items_of
 from foundation_lab.analytics.utilisation.reading import Usage, is_too_large
-from foundation_lab.measures.items import Items, State
 from foundation_lab.recording.calls.roles import kinds_with_role, resource_kinds
 from foundation_lab.recording.calls.unfinished import with_unfinished_calls
 from foundation_lab.recording.counts_over_time import breaker_spans
@@ -21,6 +20,7 @@ from foundation_lab.recording.faults.periods import fault_spans
 from foundation_lab.recording.missing_data.unknown_outcomes import have_failed
 from foundation_lab.recording.storage.row_numbers import codes_among
 from foundation_lab.recording.work.kinds import REQUESTS, work_named
+from foundation_lab.stream_metrics.items import Items, State
 from foundation_lab.telemetry.pattern import StoredName
 
 if TYPE_CHECKING:

@@ -10,15 +10,15 @@ from typing import TYPE_CHECKING
 
 import numpy as np
 
-from foundation_lab.measures.durations import Batch
-from foundation_lab.measures.items import DECIMALS, ROUNDING
-from foundation_lab.measures.measure import measure
-from foundation_lab.measures.study import Study
-from foundation_lab.measures.tally import Tally
+from foundation_lab.stream_metrics.durations import Batch
+from foundation_lab.stream_metrics.items import DECIMALS, ROUNDING
+from foundation_lab.stream_metrics.measure import measure
+from foundation_lab.stream_metrics.study import Study
+from foundation_lab.stream_metrics.tally import Tally
 
 if TYPE_CHECKING:
-    from foundation_lab.measures.items import Numbers
     from foundation_lab.reporting.views.windows import ViewWindows
+    from foundation_lab.stream_metrics.items import Numbers
 
 
 class LiveRequests:

@@ -7,15 +7,15 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias
 import numpy as np
 
 from foundation_lab.charts.drawing.scales import Numbers, Scale, round_step
-from foundation_lab.measures.items import DECIMALS
-from foundation_lab.measures.measure import measure
-from foundation_lab.measures.periods import windows_between
-from foundation_lab.measures.study import Study
+from foundation_lab.stream_metrics.items import DECIMALS
+from foundation_lab.stream_metrics.measure import measure
+from foundation_lab.stream_metrics.periods import windows_between
+from foundation_lab.stream_metrics.study import Study
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from foundation_lab.measures.items import Items
+    from foundation_lab.stream_metrics.items import Items
     from foundation_lab.units.clock import WallClock
 
 Row: TypeAlias = dict[str, Any]

@@ -5,7 +5,7 @@ task may have been about to be awaited. If either could matter, the simulation r
 except that no new fault starts.
 
 The run's result is captured beforehand, so its events stay the same. A model function is continued
-only with a `Permit`; see `experiments.harness.containment`.
+only with a `Permit`; see `experiments.harness.unasked_runs`.
 """
 
 from __future__ import annotations

@@ -9,9 +9,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final
 
-from foundation_lab.measures.backlog import SMALLEST_BACKLOG
 from foundation_lab.recording.calls.table import call_ends
 from foundation_lab.simulation.open_work import callers_of
+from foundation_lab.stream_metrics.backlog import SMALLEST_BACKLOG
 from foundation_lab.telemetry.event import catalogue
 from foundation_lab.telemetry.events import queue
 from foundation_lab.telemetry.resource_facts import WAITING

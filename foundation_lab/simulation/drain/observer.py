@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from foundation_lab.recording.aggregates.aggregates import Aggregates
 from foundation_lab.recording.calls.table import call_ends, failure_of_call
-from foundation_lab.recording.causes.request_attributes import is_described
+from foundation_lab.recording.event_causes.request_attributes import is_described
 from foundation_lab.recording.manifest.followed_work import FollowedWork
 from foundation_lab.recording.work import from_aggregates, kinds
 from foundation_lab.recording.work.follower import End, Follower

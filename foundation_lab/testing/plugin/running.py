@@ -121,7 +121,7 @@ def _before_the_first_test(session: pytest.Session) -> None:
     config = session.config
     searches_all = config.getoption("--lab-search") or budget_of(config, config.option)
     if searches_all or any(map(is_marked_for_search, session.items)):
-        from foundation_lab.testing.races.rounds.initial_states import initial_states_of  # noqa: PLC0415
+        from foundation_lab.testing.races.pytest_rounds.initial_states import initial_states_of  # noqa: PLC0415
 
         initial_states_of(session)
 

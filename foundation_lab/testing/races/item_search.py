@@ -26,8 +26,8 @@ from foundation_lab.testing.races.failures import RunFailure
 from foundation_lab.testing.races.guidance import Guidance
 from foundation_lab.testing.races.pacing.budget import BUDGET
 from foundation_lab.testing.races.pacing.pace import OutOfTime, pace_of
-from foundation_lab.testing.races.rounds.first_use import FirstUse, tell_first_use
-from foundation_lab.testing.races.rounds.rounds import (
+from foundation_lab.testing.races.pytest_rounds.first_use import FirstUse, tell_first_use
+from foundation_lab.testing.races.pytest_rounds.rounds import (
     MOST_STEPS,
     Rounds,
     StuckInC,

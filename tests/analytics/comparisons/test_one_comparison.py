@@ -9,7 +9,7 @@ import pytest
 import foundation_lab as fl
 from foundation_lab import lab
 from foundation_lab.analytics.comparisons import plot as change_plots
-from foundation_lab.measures.open_figures import nearest
+from foundation_lab.stream_metrics.open_figures import nearest
 from foundation_lab.units.values import OpenFigure
 
 QUIET = {"workers": 0, "progress": False}

@@ -7,7 +7,7 @@ from foundation_lab.analytics.fault_effects.episodes import Occurrence, WorkEffe
 from foundation_lab.analytics.fault_effects.recovery import Recovery
 from foundation_lab.analytics.streams.ledger import Ledger
 from foundation_lab.recording.work.kinds import REQUESTS
-from tests.measures.by_hand import items_from
+from tests.stream_metrics.by_hand import items_from
 
 UNTIL = 300
 

@@ -7,7 +7,7 @@ from hypothesis import given, strategies as st
 
 from foundation_lab.analytics.series.grid import Grid
 from foundation_lab.analytics.series.windows import numbered, round_window
-from foundation_lab.measures.items import Items
+from foundation_lab.stream_metrics.items import Items
 
 
 @given(

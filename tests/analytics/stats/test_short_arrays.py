@@ -11,8 +11,8 @@ from foundation_lab.analytics.stats.short_arrays import (
     row_means,
     row_medians,
 )
-from foundation_lab.measures.durations import percentiles_of
 from foundation_lab.recording.aggregates.sketch import Sample, SampleBatch
+from foundation_lab.stream_metrics.durations import percentiles_of
 
 QUANTILES = [0, 0.1, 0.25, 0.5, 0.9, 0.99, 0.9995, 1]
 

@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 
 from foundation_lab.analytics.streams.unfinished import Unfinished, unfinished_in
-from tests.measures.by_hand import items_from
+from tests.stream_metrics.by_hand import items_from
 
 RUN = (0, 100)
 STARTS = np.arange(1000) / 10

@@ -9,10 +9,10 @@ import pytest
 import foundation_lab as fl
 from foundation_lab import formats, lab
 from foundation_lab.analytics.streams.account import Account, Client
-from foundation_lab.measures.measure import measure_tally
 from foundation_lab.recording.aggregates.sketch import Sample
 from foundation_lab.recording.work.kinds import REQUESTS, Work
 from foundation_lab.reporting import summarise
+from foundation_lab.stream_metrics.measure import measure_tally
 from foundation_lab.telemetry.events.request import Finished
 from tests.reporting.worlds import play
 

@@ -15,7 +15,7 @@ from foundation_lab.analytics.toolkit.dispatch import study_of
 from foundation_lab.analytics.toolkit.query import Query
 from foundation_lab.analytics.toolkit.source import Source
 from foundation_lab.analytics.toolkit.windows import Windows
-from foundation_lab.measures.measure import measure
+from foundation_lab.stream_metrics.measure import measure
 
 SEEDS = [7, 3]
 

@@ -15,7 +15,7 @@ from foundation_lab import lab
 from foundation_lab.analytics.analyses.anomalies.stream_anomalies import calls_of, search_work
 from foundation_lab.analytics.toolkit.wording.unfinished import BOUNDED, LATE_EXCLUDED, STUCK
 from tests.analytics.fault_effects.models import archive_run
-from tests.measures.by_hand import items_from
+from tests.stream_metrics.by_hand import items_from
 from tests.verdicts.unfinished import cautions_on
 
 FOUR = (lab.percentiles, lab.trends, lab.anomalies, lab.correlations)

@@ -6,7 +6,7 @@ import pytest
 
 from foundation_lab import lab
 from foundation_lab.analytics.verdicts.limits import Limit
-from foundation_lab.measures.open_figures import gap_between
+from foundation_lab.stream_metrics.open_figures import gap_between
 from foundation_lab.units.values import OpenFigure
 from tests.open_work.brief import brief_drain  # noqa: F401
 

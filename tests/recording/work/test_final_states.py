@@ -8,11 +8,11 @@ import simpy
 
 import foundation_lab as fl
 from foundation_lab import lab
-from foundation_lab.measures.items import State
 from foundation_lab.recording.aggregates.aggregates import Aggregates
 from foundation_lab.recording.manifest.schema import Facts
 from foundation_lab.recording.work.kinds import work_named
 from foundation_lab.reporting import summarise, summarise_aggregates
+from foundation_lab.stream_metrics.items import State
 
 END = 40
 METRICS = ["count", "error_rate", "p50", "p99"]

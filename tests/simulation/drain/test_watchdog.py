@@ -16,7 +16,7 @@ from foundation_lab import lab
 from foundation_lab.errors import RunInterrupted
 from foundation_lab.recording.source_model import model_of
 from foundation_lab.simulation.drain import watchdog
-from tests.experiments.harness.containment.models import (
+from tests.experiments.harness.unasked_runs.models import (
     END,
     TICKS,
     obstacle_of,

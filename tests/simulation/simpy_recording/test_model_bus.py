@@ -11,7 +11,7 @@ from foundation_lab import Simulation, lab, telemetry
 from foundation_lab.simulation.simpy_recording.run import NotRecorded
 from foundation_lab.telemetry.application.caller import CONTEXTS
 from foundation_lab.testing import assert_event
-from tests.recording.entities.models import model, use
+from tests.recording.simpy_processes.models import model, use
 
 
 @pytest.fixture(autouse=True)

@@ -78,7 +78,13 @@ def _sources(*packages):
     return sources
 
 
-WITH_HOOKS = ("plugin", "pytest_runs", "races/pacing", "races/rounds", "races/item_search.py")
+WITH_HOOKS = (
+    "plugin",
+    "pytest_runs",
+    "races/pacing",
+    "races/pytest_rounds",
+    "races/item_search.py",
+)
 
 
 def _uses_pytest(path):

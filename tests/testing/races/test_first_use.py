@@ -8,7 +8,7 @@ import sys
 
 import pytest
 
-from foundation_lab.testing.races.rounds import first_use, snapshots
+from foundation_lab.testing.races.pytest_rounds import first_use, snapshots
 from tests.testing.races.programs import place_of, replay_of, run, story_of
 
 pytest_plugins = ["pytester"]

@@ -6,7 +6,7 @@ import sys
 
 import pytest
 
-from foundation_lab.testing.races.rounds import rounds
+from foundation_lab.testing.races.pytest_rounds import rounds
 from tests.testing.races.programs import POOL, RUN_POOL, place_of, replay_of, run, story_of
 
 pytest_plugins = ["pytester"]

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from foundation_lab.testing.races.rounds.snapshots import ProcessSnapshot, SnapshotError
+from foundation_lab.testing.races.pytest_rounds.snapshots import ProcessSnapshot, SnapshotError
 from tests.plugins import WITHOUT_SLOW_PLUGINS
 
 pytest_plugins = ["pytester"]

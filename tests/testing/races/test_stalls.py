@@ -4,7 +4,7 @@ import threading
 
 import simpy
 
-from foundation_lab.testing.races.rounds import stalls
+from foundation_lab.testing.races.pytest_rounds import stalls
 
 
 def stacks(*files):

@@ -49,11 +49,11 @@ from foundation_lab.analytics.toolkit import (
     Variant,
 )
 from foundation_lab.documents.cells import Worded
-from foundation_lab.measures.metrics import KEY_TAILS, UNITS
 from foundation_lab.recording.events import Events
 from foundation_lab.recording.inputs.frame_logs import is_simulated
 from foundation_lab.recording.source_model import obstacle_to_other_seeds
 from foundation_lab.recording.work.kinds import DURATIONS
+from foundation_lab.stream_metrics.metrics import KEY_TAILS, UNITS
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence

@@ -27,7 +27,7 @@ from foundation_lab.analytics.analyses.anomalies.findings import strictness
 from foundation_lab.analytics.analyses.anomalies.profiles import WINDOWS
 from foundation_lab.analytics.stats.autocorrelation import neighbour_correlation
 from foundation_lab.analytics.stats.excursions import FEWEST_AFFECTED
-from foundation_lab.measures.durations import percentiles_of
+from foundation_lab.stream_metrics.durations import percentiles_of
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

@@ -16,9 +16,9 @@ from foundation_lab.analytics.stats.decision import (
 )
 from foundation_lab.analytics.streams.significance import TAIL_LEAD, change_size
 from foundation_lab.analytics.toolkit import Metrics, OpenFigure, Replicate, Study
-from foundation_lab.measures.metrics import KEY_LATENCIES, KEY_TAILS
-from foundation_lab.measures.open_figures import bounds_of, measure_for_search
-from foundation_lab.measures.periods import windows_between
+from foundation_lab.stream_metrics.metrics import KEY_LATENCIES, KEY_TAILS
+from foundation_lab.stream_metrics.open_figures import bounds_of, measure_for_search
+from foundation_lab.stream_metrics.periods import windows_between
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

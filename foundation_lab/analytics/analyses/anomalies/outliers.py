@@ -17,7 +17,7 @@ from foundation_lab.analytics.analyses.anomalies.novelty import HISTORY, SEGMENT
 from foundation_lab.analytics.stats.autocorrelation import autocorrelations
 from foundation_lab.analytics.stats.excursions import FEWEST_AFFECTED, FEWEST_VALUES, OF_LOGARITHMS
 from foundation_lab.analytics.stats.short_arrays import median
-from foundation_lab.measures.items import ROUNDING
+from foundation_lab.stream_metrics.items import ROUNDING
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence

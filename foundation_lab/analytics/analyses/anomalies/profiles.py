@@ -9,7 +9,7 @@ import numpy as np
 
 from foundation_lab.analytics.analyses.anomalies.findings import Interval
 from foundation_lab.analytics.toolkit import Replicate
-from foundation_lab.measures.items import ROUNDING, Items, State
+from foundation_lab.stream_metrics.items import ROUNDING, Items, State
 
 if TYPE_CHECKING:
     from foundation_lab.analytics.stats.floats import Numbers

@@ -41,13 +41,13 @@ from foundation_lab.analytics.stats.excursions import (
 from foundation_lab.analytics.stats.floats import rescaled
 from foundation_lab.analytics.stats.short_arrays import spans_of
 from foundation_lab.analytics.toolkit import SECONDS, Metrics, Replicate
-from foundation_lab.measures.measure import measure_stream
+from foundation_lab.stream_metrics.measure import measure_stream
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from foundation_lab.analytics.stats.floats import Numbers
-    from foundation_lab.measures.items import Items
+    from foundation_lab.stream_metrics.items import Items
 
 _LATENCY_OR_ERRORS: Final = re.compile(
     r"latenc|duration|delay|wait|response.?time|error|fail|5xx|(?<![a-z])p\d\d", re.IGNORECASE

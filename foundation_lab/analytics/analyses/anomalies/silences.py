@@ -24,7 +24,7 @@ from foundation_lab.analytics.analyses.anomalies.gaps import (
     ArrivalGap,
     find_gaps,
 )
-from foundation_lab.measures.items import ROUNDING
+from foundation_lab.stream_metrics.items import ROUNDING
 
 if TYPE_CHECKING:
     from foundation_lab.analytics.stats.floats import Numbers

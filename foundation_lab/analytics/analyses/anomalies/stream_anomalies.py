@@ -56,9 +56,9 @@ from foundation_lab.analytics.stats.short_arrays import quantiles_of, row_means
 from foundation_lab.analytics.stats.waits import wait_scale
 from foundation_lab.analytics.streams.significance import mean_effect
 from foundation_lab.analytics.toolkit import Replicate
-from foundation_lab.measures.durations import percentiles_of
-from foundation_lab.measures.items import ROUNDING, Items, State
 from foundation_lab.recording.faults.periods import fault_spans
+from foundation_lab.stream_metrics.durations import percentiles_of
+from foundation_lab.stream_metrics.items import ROUNDING, Items, State
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

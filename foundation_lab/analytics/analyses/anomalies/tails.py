@@ -27,7 +27,7 @@ from foundation_lab.analytics.stats.excursions import (
     without_drift,
 )
 from foundation_lab.analytics.stats.short_arrays import index_pairs, quantiles_of
-from foundation_lab.measures.durations import percentiles_of
+from foundation_lab.stream_metrics.durations import percentiles_of
 
 if TYPE_CHECKING:
     from foundation_lab.analytics.stats.floats import Numbers

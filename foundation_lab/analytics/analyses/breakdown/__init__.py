@@ -5,7 +5,8 @@ Start with `api`.
 - `selection`: chooses the streams.
 - `stages`: averages the critical paths of typical and of slow journeys.
 - `steps`: follows the critical path of one journey. For SimPy models, see
-  `recording.entities.steps` instead, and for applications `recording.work.declared.span_tree`.
+  `recording.simpy_processes.steps` instead, and for applications
+  `recording.work.declared.span_tree`.
 - `tree`: arranges the `nodes` of a journey, such as calls and messages, as a tree.
 - `scopes`: finds the call or handler whose code emitted an event.
 - `waits`: finds the intervals that calls spent waiting.

@@ -7,7 +7,7 @@ from typing import Final
 import polars as pl
 
 from foundation_lab.analytics.toolkit import Note, code
-from foundation_lab.measures.items import ROUNDING
+from foundation_lab.stream_metrics.items import ROUNDING
 
 UNDECLARED_JOBS: Final = "undeclared jobs"
 """A custom service does not say which jobs it is working on."""

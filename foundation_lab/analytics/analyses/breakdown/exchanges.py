@@ -22,7 +22,7 @@ from foundation_lab.analytics.analyses.breakdown.nodes import (
     Node,
     as_wait,
 )
-from foundation_lab.measures.items import ROUNDING
+from foundation_lab.stream_metrics.items import ROUNDING
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -19,12 +19,12 @@ import polars as pl
 
 from foundation_lab.analytics.analyses.breakdown import doubts
 from foundation_lab.analytics.analyses.breakdown.waits import hedge_delays
-from foundation_lab.measures.items import ROUNDING
 from foundation_lab.recording.cache.remembered import once_per_run
 from foundation_lab.recording.calls.roles import call_parts, has_role
-from foundation_lab.recording.causes.origins import ANSWERS, NO_EVENT, publications_of
+from foundation_lab.recording.event_causes.origins import ANSWERS, NO_EVENT, publications_of
 from foundation_lab.recording.sessions.table import sessions_of
 from foundation_lab.recording.work.journeys.parts import with_origins
+from foundation_lab.stream_metrics.items import ROUNDING
 from foundation_lab.telemetry.events import coordination, hedge, queue
 
 if TYPE_CHECKING:

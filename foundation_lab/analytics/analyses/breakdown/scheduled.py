@@ -16,9 +16,9 @@ from typing import TYPE_CHECKING, Final
 
 import polars as pl
 
-from foundation_lab.measures.items import ROUNDING
 from foundation_lab.recording.work.deliveries import deliveries_of
 from foundation_lab.recording.work.rows import unread_queues
+from foundation_lab.stream_metrics.items import ROUNDING
 from foundation_lab.telemetry.events import queue
 
 if TYPE_CHECKING:

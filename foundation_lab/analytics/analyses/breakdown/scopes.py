@@ -25,7 +25,7 @@ import polars as pl
 
 from foundation_lab.analytics.analyses.breakdown.nodes import MESSAGE, SESSION, Node
 from foundation_lab.recording.calls.roles import call_parts
-from foundation_lab.recording.causes.origins import origins_of
+from foundation_lab.recording.event_causes.origins import origins_of
 from foundation_lab.telemetry.events import coordination, fault
 from foundation_lab.telemetry.pattern import StoredName
 

@@ -22,10 +22,10 @@ from foundation_lab.analytics.analyses.breakdown.nodes import EXCHANGE, MESSAGE,
 from foundation_lab.analytics.analyses.breakdown.tree import Tree
 from foundation_lab.analytics.calls.call_trees import end_order, path_steps
 from foundation_lab.analytics.calls.groups import balancers
-from foundation_lab.measures.items import ROUNDING
 from foundation_lab.recording.calls.roles import leaf_kinds
-from foundation_lab.recording.entities.steps import STEP_SCHEMA
+from foundation_lab.recording.simpy_processes.steps import STEP_SCHEMA
 from foundation_lab.recording.work.custom_services import undeclared_services
+from foundation_lab.stream_metrics.items import ROUNDING
 from foundation_lab.telemetry.resource_facts import has_unobserved
 
 if TYPE_CHECKING:

@@ -15,9 +15,9 @@ from foundation_lab.analytics.analyses.breakdown.exchanges import Exchanges, is_
 from foundation_lab.analytics.analyses.breakdown.nodes import MESSAGE, SESSION, Node, as_wait
 from foundation_lab.analytics.analyses.breakdown.scopes import Scopes
 from foundation_lab.analytics.analyses.breakdown.waits import IN_FAILED_CALL, waits_of
-from foundation_lab.measures.items import ROUNDING
-from foundation_lab.recording.causes.origins import NO_EVENT, origins_of
+from foundation_lab.recording.event_causes.origins import NO_EVENT, origins_of
 from foundation_lab.recording.work.journeys.background import calls_in
+from foundation_lab.stream_metrics.items import ROUNDING
 from foundation_lab.telemetry.events import coordination, queue
 
 if TYPE_CHECKING:

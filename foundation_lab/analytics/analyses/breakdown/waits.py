@@ -15,11 +15,11 @@ import polars as pl
 from foundation_lab.analytics.analyses.breakdown.worker_waits import passed_to_jobs
 from foundation_lab.analytics.utilisation.history import Capacities, Integral, Steps, UsageHistory
 from foundation_lab.analytics.utilisation.reading import Usage
-from foundation_lab.measures.items import ROUNDING
 from foundation_lab.recording.cache.remembered import once_per_run
 from foundation_lab.recording.calls import backoffs
 from foundation_lab.recording.calls.relays.cache_loads import has_shared_loads, joined_loads
 from foundation_lab.recording.work.journeys.parts import with_origins
+from foundation_lab.stream_metrics.items import ROUNDING
 from foundation_lab.telemetry import events as e
 from foundation_lab.telemetry.fault_kinds import traits_of
 from foundation_lab.telemetry.resource_facts import HOLDING

@@ -17,7 +17,7 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.analytics.utilisation.actors import Actors
-from foundation_lab.recording.causes.origins import NO_EVENT, origins_of
+from foundation_lab.recording.event_causes.origins import NO_EVENT, origins_of
 from foundation_lab.telemetry.resource_facts import CUSTOM_SERVICE, HOLDING
 
 if TYPE_CHECKING:

@@ -12,7 +12,7 @@ from foundation_lab.analytics.analyses.correlations.correlation_significance imp
 from foundation_lab.analytics.series import service_series, stream_series
 from foundation_lab.analytics.series.grid import METRIC, SERVICE
 from foundation_lab.analytics.stats.floats import DURATION_DIGITS
-from foundation_lab.measures.metrics import KEY_LATENCIES
+from foundation_lab.stream_metrics.metrics import KEY_LATENCIES
 
 if TYPE_CHECKING:
     from collections import Counter

@@ -17,9 +17,9 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.analytics.streams.streams import streams_of
-from foundation_lab.measures.items import ROUNDING
-from foundation_lab.recording.causes.origins import origins_of
+from foundation_lab.recording.event_causes.origins import origins_of
 from foundation_lab.recording.work.kinds import JOURNEYS, MESSAGES, REQUESTS, has_clients
+from foundation_lab.stream_metrics.items import ROUNDING
 from foundation_lab.telemetry.events import queue, request
 
 if TYPE_CHECKING:

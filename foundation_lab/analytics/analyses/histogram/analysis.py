@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from foundation_lab.analytics.toolkit import Analysis, Replicate, Study, Survey
-    from foundation_lab.measures.durations import Batch
+    from foundation_lab.stream_metrics.durations import Batch
 
 MOST_BINS: Final = 500_000
 """The limit for all subjects together, which take a few seconds."""

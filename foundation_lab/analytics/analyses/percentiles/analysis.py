@@ -14,9 +14,9 @@ from foundation_lab.analytics.analyses.percentiles.rows import (
     tail_of,
 )
 from foundation_lab.analytics.toolkit import Row, Study, measure
-from foundation_lab.measures.metrics import percentile
-from foundation_lab.measures.open_figures import bounds_of, with_numbers
 from foundation_lab.recording.work.kinds import OF_SIMPY_MODELS
+from foundation_lab.stream_metrics.metrics import percentile
+from foundation_lab.stream_metrics.open_figures import bounds_of, with_numbers
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -15,7 +15,7 @@ import numpy as np
 from foundation_lab.analytics.analyses.percentiles import wording
 from foundation_lab.analytics.analyses.percentiles.rows import columns_of, rows_of, tail_of
 from foundation_lab.analytics.toolkit import MOST_ROWS, ROW_UNIT, TIME, Curve, Excerpt, Row, Study
-from foundation_lab.measures.open_figures import without_open
+from foundation_lab.stream_metrics.open_figures import without_open
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence

@@ -16,19 +16,19 @@ from foundation_lab.analytics.toolkit import (
     Row,
     measure,
 )
-from foundation_lab.measures.metrics import ADDED, UNITS, percentile
-from foundation_lab.measures.open_figures import with_numbers
 from foundation_lab.recording.aggregates.sketch import Sample
 from foundation_lab.recording.aggregates.tail_interval import reported_percentile
 from foundation_lab.recording.work.kinds import LATENCY, REQUESTS
+from foundation_lab.stream_metrics.metrics import ADDED, UNITS, percentile
+from foundation_lab.stream_metrics.open_figures import with_numbers
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from foundation_lab.analytics.toolkit import Study, Survey
-    from foundation_lab.measures.durations import Batch
-    from foundation_lab.measures.metrics import Metric
-    from foundation_lab.measures.periods import Period
+    from foundation_lab.stream_metrics.durations import Batch
+    from foundation_lab.stream_metrics.metrics import Metric
+    from foundation_lab.stream_metrics.periods import Period
 
 _CONFIDENCE: Final = 0.95
 

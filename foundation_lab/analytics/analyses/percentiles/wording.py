@@ -13,8 +13,8 @@ from foundation_lab.analytics.toolkit import (
     on_durations,
     with_variant,
 )
-from foundation_lab.measures.open_figures import bounds_of
 from foundation_lab.recording.work.kinds import LATENCY, OBSERVED
+from foundation_lab.stream_metrics.open_figures import bounds_of
 from foundation_lab.units.formatting import count_text, window_text
 
 if TYPE_CHECKING:

@@ -12,7 +12,7 @@ import numpy as np
 from foundation_lab.analytics.analyses.trends.templates import SHORTEST, WINDOWS, Shape
 from foundation_lab.analytics.stats.floats import without_mean
 from foundation_lab.analytics.stats.short_arrays import spans_of
-from foundation_lab.measures.durations import Batch, Durations
+from foundation_lab.stream_metrics.durations import Batch, Durations
 
 if TYPE_CHECKING:
     from foundation_lab.analytics.analyses.trends.fitting import Fit

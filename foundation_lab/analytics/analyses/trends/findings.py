@@ -35,9 +35,9 @@ from foundation_lab.analytics.streams.backlog import Backlog
 from foundation_lab.analytics.streams.significance import TAIL_LEAD, change_size, mean_effect
 from foundation_lab.analytics.streams.unfinished import Unfinished
 from foundation_lab.analytics.toolkit import SHARE
-from foundation_lab.measures.metrics import QUANTILES
 from foundation_lab.recording.aggregates import intervals
 from foundation_lab.recording.work.kinds import DURATIONS
+from foundation_lab.stream_metrics.metrics import QUANTILES
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Sequence

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 from foundation_lab.analytics.objectives.indicators.subjects import Unmeasurable, stream_of
 from foundation_lab.errors import UnknownName
 from foundation_lab.prose import code
-from foundation_lab.recording.failures.cautions import cautions_on_failures
+from foundation_lab.recording.declared_outcomes.cautions import cautions_on_failures
 from foundation_lab.recording.objectives import names
 from foundation_lab.recording.work import kinds
 from foundation_lab.recording.work.custom_services import doubtful_utilisations

@@ -12,12 +12,12 @@ from foundation_lab.analytics.objectives.indicators.items import period_of
 from foundation_lab.analytics.objectives.indicators.subjects import Unmeasurable, stream_of
 from foundation_lab.analytics.streams.ledger import parts_of
 from foundation_lab.errors import UnknownName
-from foundation_lab.measures.periods import started_in
 from foundation_lab.recording.cache.remembered import once_per_run
 from foundation_lab.recording.objectives import parts
 from foundation_lab.recording.objectives.selections import EACH, selected_name, split_selection
 from foundation_lab.recording.objectives.stored import objectives_in
 from foundation_lab.recording.work.attributes import require_values
+from foundation_lab.stream_metrics.periods import started_in
 from foundation_lab.units.formatting import joined, natural_order
 
 if TYPE_CHECKING:

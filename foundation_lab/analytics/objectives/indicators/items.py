@@ -18,15 +18,15 @@ from foundation_lab.analytics.objectives.indicators.subjects import (
     stream_of,
 )
 from foundation_lab.analytics.streams.ledger import items_of
-from foundation_lab.measures.items import ROUNDING, State
-from foundation_lab.measures.periods import is_inside, started_in
 from foundation_lab.recording.objectives import names
+from foundation_lab.stream_metrics.items import ROUNDING, State
+from foundation_lab.stream_metrics.periods import is_inside, started_in
 from foundation_lab.telemetry.resource_facts import GRANTED, HOLDING, WITHDRAWN
 
 if TYPE_CHECKING:
-    from foundation_lab.measures.periods import Period
     from foundation_lab.recording.events import Events
     from foundation_lab.recording.objectives.declaring import Objective
+    from foundation_lab.stream_metrics.periods import Period
 
 
 class Graded(NamedTuple):

@@ -9,11 +9,11 @@ import polars as pl
 from foundation_lab.analytics.objectives.indicators.items import period_of
 from foundation_lab.analytics.objectives.indicators.subjects import Unmeasurable, stream_of
 from foundation_lab.analytics.objectives.judge import RunFigure, is_within
-from foundation_lab.measures.periods import is_inside
 from foundation_lab.recording.excerpt import whole_run
 from foundation_lab.recording.objectives import names
 from foundation_lab.recording.work import leaderless
 from foundation_lab.recording.work.kinds import LEADERLESS, MESSAGES, SESSIONS, has_elections
+from foundation_lab.stream_metrics.periods import is_inside
 from foundation_lab.telemetry.events import coordination, queue
 
 if TYPE_CHECKING:

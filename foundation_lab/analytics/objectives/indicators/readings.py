@@ -31,15 +31,9 @@ from foundation_lab.analytics.streams.latency import Latency, known_figures
 from foundation_lab.analytics.streams.ledger import items_of
 from foundation_lab.analytics.utilisation.statistics import OF_POOLS
 from foundation_lab.errors import UnknownName
-from foundation_lab.measures.items import Items, State
-from foundation_lab.measures.measure import measure_tally
-from foundation_lab.measures.metrics import METRICS, percentile, success_within
-from foundation_lab.measures.periods import is_inside
-from foundation_lab.measures.tally import Tally
 from foundation_lab.recording.cache.remembered import remembered
-from foundation_lab.recording.entities.counts import process_counts
+from foundation_lab.recording.declared_outcomes.cautions import cautions_on_failures
 from foundation_lab.recording.excerpt import whole_run
-from foundation_lab.recording.failures.cautions import cautions_on_failures
 from foundation_lab.recording.frames.time_units import has_unknown_unit
 from foundation_lab.recording.missing_data.cautions import (
     UNTIMED,
@@ -50,6 +44,7 @@ from foundation_lab.recording.missing_data.cautions import (
 )
 from foundation_lab.recording.objectives import names, parts
 from foundation_lab.recording.objectives.declaring import OF_JOURNEYS, Objective
+from foundation_lab.recording.simpy_processes.counts import process_counts
 from foundation_lab.recording.work.declared.entities import HOW_TO_DECLARE
 from foundation_lab.recording.work.kinds import (
     JOURNEYS,
@@ -60,6 +55,11 @@ from foundation_lab.recording.work.kinds import (
     has_clients,
 )
 from foundation_lab.recording.work.leaderless import ELECTED, NEVER_ELECTED, is_long
+from foundation_lab.stream_metrics.items import Items, State
+from foundation_lab.stream_metrics.measure import measure_tally
+from foundation_lab.stream_metrics.metrics import METRICS, percentile, success_within
+from foundation_lab.stream_metrics.periods import is_inside
+from foundation_lab.stream_metrics.tally import Tally
 from foundation_lab.telemetry.events.simpy import is_simpy_model
 from foundation_lab.telemetry.store_facts import QUEUE
 from foundation_lab.units.model_time import HOW_TO_DECLARE_A_UNIT
@@ -69,10 +69,10 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from foundation_lab.analytics.stats.floats import Numbers
-    from foundation_lab.measures.metrics import Metric
-    from foundation_lab.measures.periods import Period
     from foundation_lab.recording.events import Events
     from foundation_lab.recording.manifest.schema import Facts
+    from foundation_lab.stream_metrics.metrics import Metric
+    from foundation_lab.stream_metrics.periods import Period
 
 UNKNOWN_UNIT: Final = (
     f"the SimPy model's unit of time is unknown; write a plain number, or {HOW_TO_DECLARE_A_UNIT}"

@@ -5,9 +5,9 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING, Final
 
-from foundation_lab.measures.metrics import LATENCIES, METRICS
 from foundation_lab.prose import code
 from foundation_lab.recording.work.kinds import OBSERVED
+from foundation_lab.stream_metrics.metrics import LATENCIES, METRICS
 from foundation_lab.units.formatting import first_few
 
 if TYPE_CHECKING:

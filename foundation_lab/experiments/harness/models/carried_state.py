@@ -26,12 +26,12 @@ from foundation_lab.errors import (
     warn_without_failing,
 )
 from foundation_lab.experiments.harness.chance import sources_of_chance
-from foundation_lab.experiments.harness.containment.snapshot import Snapshot
 from foundation_lab.experiments.harness.failures import UnusableModel, WithDefects
 from foundation_lab.experiments.harness.models.edits import changed_between
 from foundation_lab.experiments.harness.models.function import FunctionSource
 from foundation_lab.experiments.harness.run_cache.parts import CONTENTS, digests_of_parts
 from foundation_lab.experiments.harness.settings import printable
+from foundation_lab.experiments.harness.unasked_runs.snapshot import Snapshot
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.source_model import model_of
 from foundation_lab.simulation.parallel_runs.turns import turn

@@ -26,12 +26,6 @@ from foundation_lab.experiments.harness.arguments import (
     scalar,
 )
 from foundation_lab.experiments.harness.chance import continuing, sources_of_chance
-from foundation_lab.experiments.harness.containment.permission import (
-    ModelInputs,
-    Permission,
-    permission_to_continue,
-    permission_to_repeat,
-)
 from foundation_lab.experiments.harness.executors.copies import copied
 from foundation_lab.experiments.harness.executors.seeding import seeded
 from foundation_lab.experiments.harness.failures import UnusableModel, WithDefects
@@ -40,11 +34,17 @@ from foundation_lab.experiments.harness.models.edits import Definition, has_reco
 from foundation_lab.experiments.harness.models.environments import PlainRun, called, new_request
 from foundation_lab.experiments.harness.run_cache.fingerprint import package_of
 from foundation_lab.experiments.harness.settings import printable
+from foundation_lab.experiments.harness.unasked_runs.permission import (
+    ModelInputs,
+    Permission,
+    permission_to_continue,
+    permission_to_repeat,
+)
 from foundation_lab.experiments.harness.warm_up import warmed_up
 from foundation_lab.faults.outside import UNCHANGED, FaultChanges
 from foundation_lab.output.reservation import whole_or_interrupted
 from foundation_lab.recording.aggregates.aggregates import Aggregates
-from foundation_lab.recording.failures.declaring import redeclared
+from foundation_lab.recording.declared_outcomes.declaring import redeclared
 from foundation_lab.recording.frames.time_units import (
     has_unknown_unit,
     require_time_unit,

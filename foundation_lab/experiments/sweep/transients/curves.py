@@ -12,9 +12,9 @@ from foundation_lab.analytics.series.grid import Grid
 from foundation_lab.analytics.series.seed_means import mean_of
 from foundation_lab.analytics.streams.streams import streams_of
 from foundation_lab.analytics.utilisation.reading import period_of
-from foundation_lab.measures.items import Items
 from foundation_lab.recording.faults.periods import fault_spans
 from foundation_lab.recording.frames.time_units import has_unknown_unit
+from foundation_lab.stream_metrics.items import Items
 from foundation_lab.units.values import NUMBER, SECONDS
 
 if TYPE_CHECKING:

@@ -7,9 +7,9 @@ from typing import TYPE_CHECKING, Final
 import polars as pl
 
 from foundation_lab.recording.cache.remembered import once_per_recording
-from foundation_lab.recording.entities.arrays import pairs
-from foundation_lab.recording.entities.tables import relations_of
 from foundation_lab.recording.excerpt import whole_run
+from foundation_lab.recording.simpy_processes.arrays import pairs
+from foundation_lab.recording.simpy_processes.tables import relations_of
 from foundation_lab.recording.work.custom_events import is_nested, own_work_of
 from foundation_lab.recording.work.declared.span_table import span_table
 from foundation_lab.telemetry.pattern import StoredName

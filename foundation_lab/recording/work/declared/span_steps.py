@@ -8,16 +8,16 @@ from typing import TYPE_CHECKING
 import numpy as np
 import polars as pl
 
-from foundation_lab.recording.entities.arrays import Array, OwnerIndex, keys
-from foundation_lab.recording.entities.steps import Holding, Paths, as_frame
-from foundation_lab.recording.entities.tables import SLOT
+from foundation_lab.recording.simpy_processes.arrays import Array, OwnerIndex, keys
+from foundation_lab.recording.simpy_processes.steps import Holding, Paths, as_frame
+from foundation_lab.recording.simpy_processes.tables import SLOT
 from foundation_lab.recording.work.declared.entities import spans_of
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from foundation_lab.recording.entities.steps import PathStep
     from foundation_lab.recording.events import Events
+    from foundation_lab.recording.simpy_processes.steps import PathStep
 
 
 def steps(recording: Events, rows: pl.DataFrame) -> pl.DataFrame:

@@ -25,8 +25,8 @@ from typing import TYPE_CHECKING
 import polars as pl
 
 from foundation_lab.recording.cache.remembered import once_per_recording
-from foundation_lab.recording.entities.steps import STEP_SCHEMA
 from foundation_lab.recording.excerpt import whole_run
+from foundation_lab.recording.simpy_processes.steps import STEP_SCHEMA
 from foundation_lab.recording.work.declared.span_table import span_table
 from foundation_lab.telemetry.context import ABANDONED_FOR
 from foundation_lab.units.instants import reached

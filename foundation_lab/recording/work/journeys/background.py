@@ -13,8 +13,8 @@ import polars as pl
 
 from foundation_lab.recording.calls.roles import call_parts, has_role
 from foundation_lab.recording.calls.table import calls_of, compact_calls
-from foundation_lab.recording.causes.origins import origins_of, sequences
-from foundation_lab.recording.causes.parents import causes_of, nearest_causes
+from foundation_lab.recording.event_causes.origins import origins_of, sequences
+from foundation_lab.recording.event_causes.parents import causes_of, nearest_causes
 from foundation_lab.recording.excerpt import of_events, sequences_in_whole
 from foundation_lab.recording.storage.columnwise import empty
 from foundation_lab.recording.traces.trees import NO_ROW, Trees, find_parents

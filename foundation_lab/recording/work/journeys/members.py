@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 import polars as pl
 
-from foundation_lab.recording.entities import processes
-from foundation_lab.recording.entities.tables import requests_of
+from foundation_lab.recording.simpy_processes import processes
+from foundation_lab.recording.simpy_processes.tables import requests_of
 from foundation_lab.recording.work.journeys import parts
 from foundation_lab.recording.work.journeys.background import (
     may_have_background_calls,

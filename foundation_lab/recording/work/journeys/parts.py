@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Final
 import numpy as np
 import polars as pl
 
-from foundation_lab.recording.causes.origins import origins_of
+from foundation_lab.recording.event_causes.origins import origins_of
 from foundation_lab.recording.sessions.table import timeline_of
 from foundation_lab.recording.storage.columnwise import conformed, empty, filtered
 from foundation_lab.recording.storage.row_numbers import or_null, rows_of

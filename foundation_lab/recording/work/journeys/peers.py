@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Final
 import numpy as np
 import polars as pl
 
-from foundation_lab.recording.causes.origins import (
+from foundation_lab.recording.event_causes.origins import (
     NO_EVENT,
     Origins,
     give_origins,

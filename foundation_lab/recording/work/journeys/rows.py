@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 import numpy as np
 import polars as pl
 
-from foundation_lab.recording.causes.origins import NO_EVENT, origins_of, sequences
+from foundation_lab.recording.event_causes.origins import NO_EVENT, origins_of, sequences
 from foundation_lab.recording.storage.columnwise import filtered
 from foundation_lab.recording.storage.lookups import events_with_ids
 from foundation_lab.recording.storage.row_numbers import or_null

@@ -6,9 +6,9 @@ from typing import TYPE_CHECKING, Final
 
 import polars as pl
 
-from foundation_lab.measures.items import ROUNDING, State
 from foundation_lab.recording.work.final_states import FinalStates, overlaid
 from foundation_lab.recording.work.journeys import parts
+from foundation_lab.stream_metrics.items import ROUNDING, State
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

@@ -9,9 +9,9 @@ from foundation_lab.analytics.analyses.anomalies.findings import (
     PlotWindows,
 )
 from foundation_lab.analytics.analyses.anomalies.profiles import Profile
-from foundation_lab.measures.items import Items
-from foundation_lab.measures.measure import Metrics
-from foundation_lab.measures.study import Replicate
+from foundation_lab.stream_metrics.items import Items
+from foundation_lab.stream_metrics.measure import Metrics
+from foundation_lab.stream_metrics.study import Replicate
 
 RUN = (0, 600)
 TIMES = np.arange(600.0)

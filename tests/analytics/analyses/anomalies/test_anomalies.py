@@ -22,8 +22,8 @@ from foundation_lab import (
 )
 from foundation_lab.analytics.analyses.anomalies.findings import measure_inside
 from foundation_lab.analytics.analyses.anomalies.profiles import Profile
-from foundation_lab.measures.items import Items, State
-from foundation_lab.measures.measure import measure_stream
+from foundation_lab.stream_metrics.items import Items, State
+from foundation_lab.stream_metrics.measure import measure_stream
 from tests.experiments.harness.models import sweep_here
 
 TIMES = np.arange(1200.0)

@@ -13,8 +13,8 @@ from foundation_lab.analytics.analyses.anomalies.findings import (
     measure_outside,
 )
 from foundation_lab.analytics.toolkit.subjects import Label
-from foundation_lab.measures.items import Items
-from foundation_lab.measures.study import Replicate
+from foundation_lab.stream_metrics.items import Items
+from foundation_lab.stream_metrics.study import Replicate
 from tests.analytics.analyses.anomalies.by_hand import RUN, TIMES, anomaly, during, findings
 
 WORK = Items.finished(TIMES, TIMES, during(0, 0))

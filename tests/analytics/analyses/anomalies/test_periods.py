@@ -9,7 +9,7 @@ from foundation_lab.analytics.analyses.anomalies.load_peaks import find_slow_pea
 from foundation_lab.analytics.analyses.anomalies.series_anomalies import search_series
 from foundation_lab.analytics.analyses.anomalies.stream_anomalies import calls_of, search_work
 from foundation_lab.analytics.analyses.anomalies.tails import find_slow_tails
-from foundation_lab.measures.items import Items
+from foundation_lab.stream_metrics.items import Items
 from foundation_lab.telemetry import events as e
 from tests.analytics.analyses.anomalies.by_hand import RUN, TIMES, during
 from tests.reporting.worlds import play

@@ -14,9 +14,9 @@ from foundation_lab.analytics.analyses.trends.history import (
     histories_of,
     replicates,
 )
-from foundation_lab.measures.items import State
 from foundation_lab.recording.frames.dataframes import Backdrop
 from foundation_lab.reporting.plotting import plot
+from foundation_lab.stream_metrics.items import State
 from tests.analytics.analyses.trends.work import as_work
 
 T = np.arange(401.0)

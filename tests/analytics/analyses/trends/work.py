@@ -2,7 +2,7 @@
 
 import numpy as np
 
-from tests.measures.by_hand import items_from
+from tests.stream_metrics.by_hand import items_from
 
 
 def as_work(times, values, is_ok):

@@ -9,7 +9,7 @@ import simpy
 from foundation_lab import Simulation, analytics, lab, telemetry
 from foundation_lab.recording.work.declared.entities import declared_work, leading_work
 from foundation_lab.reporting.findings.evidence import Evidence
-from tests.recording.entities.models import arrive, model, use
+from tests.recording.simpy_processes.models import arrive, model, use
 from tests.recording.work.declared.models import line, workshop
 
 IN_PROCESS = {"seeds": 3, "until": 2000, "workers": 0, "progress": False}

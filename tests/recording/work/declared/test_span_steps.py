@@ -5,7 +5,7 @@ import simpy
 
 from foundation_lab import Backend, Simulation, lab, telemetry
 from foundation_lab.recording.work.declared.span_steps import steps
-from tests.recording.entities.models import Job, arrive, model, use
+from tests.recording.simpy_processes.models import Job, arrive, model, use
 from tests.recording.work.declared.models import line, workshop
 
 

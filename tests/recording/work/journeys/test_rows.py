@@ -10,8 +10,8 @@ import pytest
 import foundation_lab as fl
 from foundation_lab import formats, lab
 from foundation_lab.agents import AgentRegistry, Coordinator, MajorityVote, Network
-from foundation_lab.measures.items import State
 from foundation_lab.recording.work.kinds import work_named
+from foundation_lab.stream_metrics.items import State
 from tests.recording.work.journeys.models import consumed, fail_after, requesting
 
 

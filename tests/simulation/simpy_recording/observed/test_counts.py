@@ -7,7 +7,7 @@ import pytest
 import simpy
 
 from foundation_lab import lab
-from tests.recording.entities.models import arrive, model, use
+from tests.recording.simpy_processes.models import arrive, model, use
 
 COUNTS = {"desk.withdrawn": 2, "desk.preempted": 1, "guest.timer_wins": 2, "fire.exceptions": 1}
 
