@@ -117,7 +117,7 @@ def innermost_line(process: Process) -> str:
     """Return the line at which a process waits, inside every ``yield from``, as ``file:line``."""
     generator: Any = process._generator
     while hasattr(inner := getattr(generator, "gi_yieldfrom", None), "gi_frame"):
-        if getattr(inner, "__qualname__", "").startswith(("AsyncWait.", "Request.")):
+        if getattr(inner, "__qualname__", "").startswith(("AsyncWait.", "OpenRequest.")):
             break  # skip the engine's own frames: the line of the call is more useful
         generator = inner
     frame = getattr(generator, "gi_frame", None)
