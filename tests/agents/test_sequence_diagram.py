@@ -12,7 +12,7 @@ from foundation_lab import Crash, Simulation, inject, lab
 from foundation_lab.agents import Network
 from foundation_lab.analytics import known_messages, messages
 from foundation_lab.reporting import charts
-from foundation_lab.reporting.sequence_diagram import sequence_diagram
+from foundation_lab.reporting.sequence_diagram import mermaid, sequence_diagram
 from foundation_lab.units.formatting import duration_text
 from tests.food_delivery import food_delivery
 
@@ -59,6 +59,7 @@ def test_repetitions_are_folded_and_crashes_stand_between_the_messages(recording
     bars = {trace.name: (trace.x[:2], trace.y[:2]) for trace in figure.data}
     assert bars["work"] == ((1, 1), (1, 2))
     assert bars["down"] == ((2, 2), (4.8, 6))
+    assert "Note over p2: crashed" in mermaid(recording, fold=True)
 
 
 def test_each_message_has_its_row_and_the_names_are_repeated(recording):
@@ -115,6 +116,7 @@ def test_diagram_of_a_session_has_its_messages_its_result_and_only_its_outages(s
     assert (
         figure.layout.title.text == f"A tender completed after {duration_text(session['duration'])}"
     )
+    assert ("crashed" in mermaid(run, request=session["correlation_id"])) == bool(outages)
 
 
 def test_bids_are_rounded_and_their_tooltips_are_not():

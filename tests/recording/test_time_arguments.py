@@ -9,7 +9,7 @@ from foundation_lab import alerting, analytics, formats, lab
 from foundation_lab.errors import InvalidFile
 from foundation_lab.formats.servers import period as server_period
 from foundation_lab.formats.servers.period import QueryPeriod
-from foundation_lab.reporting.sequence_diagram import sequence_diagram
+from foundation_lab.reporting.sequence_diagram import mermaid
 from foundation_lab.units.clock import WallClock, latest
 
 NOON = datetime(2026, 3, 2, 12, tzinfo=UTC)
@@ -62,10 +62,7 @@ def test_messages_are_selected_by_the_clock():
     later = analytics.messages(votes, start=10)
     assert 0 < len(later) < len(analytics.messages(votes))
     assert analytics.messages(votes, start="12:00:10").equals(later)
-    by_clock, by_seconds, whole = (
-        sequence_diagram(votes, start=start).to_json() for start in ("12:00:10", 10, None)
-    )
-    assert by_clock == by_seconds != whole
+    assert mermaid(votes, start="12:00:10") == mermaid(votes, start=10) != mermaid(votes)
 
 
 @EVERY_FORM

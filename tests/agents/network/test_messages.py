@@ -17,7 +17,7 @@ from foundation_lab.agents import (
 )
 from foundation_lab.agents.network.message import copied, described
 from foundation_lab.analytics import agent_activity, known_messages, messages
-from foundation_lab.reporting.sequence_diagram import sequence_diagram
+from foundation_lab.reporting.sequence_diagram import mermaid, sequence_diagram
 from foundation_lab.simulation.engine import Simulation
 
 if TYPE_CHECKING:
@@ -123,6 +123,7 @@ def test_recording_without_messages_gives_empty_frames() -> None:
     recording = Simulation(seed=3).recording
     frame = messages(recording)
     assert (frame.height, agent_activity(frame).height) == (0, 0)
+    assert mermaid(frame) == "sequenceDiagram\n"
     assert "No message" in str(sequence_diagram(frame).to_dict())
 
 
@@ -141,6 +142,10 @@ def make_frame(name: str, body: str) -> pl.DataFrame:
 
 def test_diagrams_show_text_as_text() -> None:
     frame = make_frame("<b>end</b>", "x;\nEnd <script>alert(1)</script> #35;")
+    text = mermaid(frame)
+    assert "participant p1 as #60;b#62;#101;nd#60;/b#62;" in text
+    assert "p0->>p1: ask#58; x#59;#10;#69;nd #60;script#62;alert(1)#60;/script#62; " in text
+    assert "p0-xp1: #101;nd (loss)" in text
     figure = sequence_diagram(frame).to_json()
     assert "<script" not in figure
     assert "<b>" not in figure
@@ -153,6 +158,7 @@ def test_diagram_shows_the_first_messages_only() -> None:
     for _ in range(302):
         network.send("a", "a", "tick")
     frame = messages(sim.recording)
+    assert "and 2 more messages" in mermaid(frame)
     assert "the first 300 of 302 messages" in sequence_diagram(frame, fold=False).to_json()
 
 

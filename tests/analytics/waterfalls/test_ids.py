@@ -7,6 +7,7 @@ import pytest
 
 from foundation_lab import analytics, lab, telemetry
 from foundation_lab.reporting import charts
+from foundation_lab.reporting.sequence_diagram import mermaid
 
 OF_REQUESTS = {
     "plot": lambda run, name: lab.plot(run, request=name).to_json(),
@@ -23,9 +24,8 @@ OF_SESSIONS = {
     "causes": OF_REQUESTS["causes"],
     "messages": lambda run, name: analytics.messages(run, request=name).rows(),
     "diagram": lambda run, name: charts.sequence_diagram(run, request=name).to_json(),
-    "diagram of a frame": lambda run, name: charts.sequence_diagram(
-        analytics.messages(run), request=name
-    ).to_json(),
+    "mermaid": lambda run, name: mermaid(run, request=name),
+    "mermaid of a frame": lambda run, name: mermaid(analytics.messages(run), request=name),
 }
 
 

@@ -19,6 +19,7 @@ from foundation_lab import (
 )
 from foundation_lab.agents import AgentRegistry, Network
 from foundation_lab.reporting import charts
+from foundation_lab.reporting.sequence_diagram import mermaid
 from tests.experiments.explain.models import charged_twice, payments, quiet_run
 
 LONG_NAMES = [f"storage_replica_europe_west_{number}_primary" for number in range(1, 18)]
@@ -137,6 +138,11 @@ def test_a_crash_is_one_span_and_the_violation_a_line():
 def test_a_message_is_not_drawn_as_sent_during_a_pause_or_after_its_delay(fault):
     history = lab.explain(quiet_run(relay, fault)).history
     assert history.filter(event="sends").select("time", "agent").rows() == [(4, "a")]
+
+
+def test_mermaid_has_a_note_on_the_paused_agent():
+    run = quiet_run(relay, Pause(service="b", start=1.5, duration=1))
+    assert "Note over p1: b#58; pause for 1 s" in mermaid(run)
 
 
 def test_many_long_names_are_shortened_distinctly_and_remain_available():

@@ -12,7 +12,7 @@ from foundation_lab import analytics, formats, lab
 from foundation_lab.formats.agents.conventions import part_of
 from foundation_lab.formats.large import importing, slices
 from foundation_lab.recording.calls.table import incoming_among
-from foundation_lab.reporting.sequence_diagram import sequence_diagram
+from foundation_lab.reporting.sequence_diagram import mermaid
 from tests.reporting.pages import render
 
 pytestmark = pytest.mark.filterwarnings("ignore:.*whole seconds")
@@ -199,7 +199,7 @@ def test_calls_are_messages_in_order_even_within_one_instant(read):
         ("small", "clerk", "error", 2),
         ("clerk", "user", "response", 2),
     ]
-    assert "execute_tool find" in sequence_diagram(recording).to_json()
+    assert "execute_tool find" in mermaid(recording)
 
 
 def test_prompts_are_left_out_unless_they_are_asked_for(read):
