@@ -22,7 +22,7 @@ from foundation_lab.units.quantities import (
 
 
 class ClockSkew(Fault, frozen=True, kw_only=True):
-    """Skews a node's clock until the fault ends. The target is a `NodeClock`.
+    """Skews a node's clock until the fault ends. The target is a `NodeClock` or a `Node`.
 
     Attributes:
         offset: Seconds by which the clock is ahead; negative if it is behind.
@@ -39,7 +39,7 @@ class ClockSkew(Fault, frozen=True, kw_only=True):
     """
 
     kind: ClassVar[str] = "clock_skew"
-    suitable_target: ClassVar[str] = "a NodeClock"
+    suitable_target: ClassVar[str] = "a Node or a NodeClock"
     needs: ClassVar[tuple[str, ...]] = ("skew", "correct")
 
     offset: SignedSeconds = 0.0

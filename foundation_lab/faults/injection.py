@@ -12,12 +12,13 @@ import msgspec
 
 from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.errors import SchedulingError
-from foundation_lab.faults.environment_faults import Crash, RollingDeploy
+from foundation_lab.faults.environment_faults import ClockSkew, Crash, RollingDeploy
 from foundation_lab.faults.fault import Fault, Injection
 from foundation_lab.faults.request_faults import Partition
 from foundation_lab.faults.schedules import Once, Poisson, When, first_chance
 from foundation_lab.faults.service_faults import CapacityLoss
 from foundation_lab.simulation.checks.foreign import warn_if_foreign
+from foundation_lab.simulation.node_clock import NodeClock, clock_readers
 from foundation_lab.units.instants import reached
 from foundation_lab.units.quantities import Seconds, checks_itself, converts_arguments
 
@@ -311,6 +312,8 @@ def _targets(sim: Simulation, target: Any, fault: Fault) -> list[Any]:
             )
         return [target._split(groups)]
     if isinstance(target, Node):
+        if isinstance(fault, ClockSkew) and clock_readers(sim, target.name):
+            return [NodeClock.of(sim, target.name)]
         found = [each for each in _services_on(sim, target) if misfit(fault, each) is None]
         if not found:
             raise ValueError(

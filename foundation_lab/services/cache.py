@@ -15,6 +15,7 @@ from foundation_lab.simulation.calls.invocation import error_name, invoke
 from foundation_lab.simulation.kernel.process import Process
 from foundation_lab.simulation.kernel.service_calls import relay
 from foundation_lab.simulation.kernel.waiting import DescribedWait
+from foundation_lab.simulation.node_clock import clock_here
 from foundation_lab.simulation.open_work import stating_call
 from foundation_lab.telemetry import events
 from foundation_lab.units.instants import reached
@@ -90,7 +91,7 @@ class Cache(Service):
         single_flight: Whether concurrent calls for the same key share a single load.
         jitter: Maximum fraction by which each TTL is randomly shortened, so that keys stored
             together do not expire together.
-        clock: Clock used to measure the age of entries. Defaults to the simulation clock.
+        clock: Clock used to measure the age of entries. Defaults to that of the cache's node.
 
     Examples:
         >>> from foundation_lab import Backend, Cache, Simulation, Workload, timestamps
@@ -130,7 +131,7 @@ class Cache(Service):
         self.negative_ttl = negative_ttl
         self.single_flight = single_flight
         self.jitter = jitter
-        self._clock: ReadableClock = sim if clock is None else clock
+        self._clock: ReadableClock = clock or clock_here(sim) or sim
         self._entries: OrderedDict[Hashable, CacheEntry] = OrderedDict()
         self._loads: dict[Hashable, list[PendingLoad]] = {}
         self._stream = sim.stream(f"cache.{name}.jitter")

@@ -1,13 +1,13 @@
 """The clock of a node, which may be wrong.
 
-The recording, timers and deadlines use true virtual time. A component that is given a clock, such
-as a cache, computes ages and times to live from it.
+The recording, timers and deadlines use true virtual time. Caches and rate limiters compute ages
+and windows from the clock that they are given, or else from that of their node.
 """
 
 from __future__ import annotations
 
 import math
-from typing import TYPE_CHECKING, ClassVar, Protocol, Self
+from typing import TYPE_CHECKING, Any, ClassVar, Protocol, Self
 
 from foundation_lab.units.quantities import SignedSeconds, converts_arguments
 
@@ -31,7 +31,8 @@ class NodeClock:
 
     Args:
         sim: The simulation.
-        name: Name of the clock, usually that of its node.
+        name: Name of the clock. The caches and rate limiters on the node of that name read it,
+            unless they were given another.
         offset: Seconds by which the clock is fast from the beginning.
         drift: Seconds that the clock gains per second; more than -1.
 
@@ -67,6 +68,9 @@ class NodeClock:
         self._monotonic = sim.now
         self._since = sim.now
         sim.add(self)
+        for service in clock_readers(sim, name):
+            if service.clock is sim:
+                service.clock = self
 
     @classmethod
     def of(cls, sim: Simulation, node: str) -> Self:
@@ -135,3 +139,17 @@ class NodeClock:
     def _advance(self) -> None:
         self._monotonic = self.monotonic
         self._since = self.sim.now
+
+
+def clock_here(sim: Simulation) -> NodeClock | None:
+    """Return the clock of the node on which services are being created, if it has one yet."""
+    clock = sim.components.get((NodeClock.kind, sim.telemetry.running.context.node or ""))
+    return clock if isinstance(clock, NodeClock) else None
+
+
+def clock_readers(sim: Simulation, node: str) -> list[Any]:
+    """Return the caches and rate limiters on a node."""
+    readers = (each for each in sim.components.values() if each.kind in {"cache", "rate_limiter"})
+    return [
+        each for each in readers if getattr(each, "node", None) == node and hasattr(each, "clock")
+    ]

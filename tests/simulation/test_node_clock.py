@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 import pytest
 from hypothesis import given, settings, strategies as st
 
-from foundation_lab.faults import ClockSkew, Periodic, Window, inject
+from foundation_lab.faults import ClockSkew, Node, Periodic, Window, inject
 from foundation_lab.services import (
     Cache,
     CycleLimit,
@@ -171,3 +171,28 @@ def test_rate_limits_keep_invariants_and_admit_all_callers_with_any_clock(
     sim.run()
     assert [end for end in endings(callers) if end[0] != "ok"] == []
     assert sim.now < 9_999
+
+
+@pytest.mark.parametrize("target", ["earlier clock", "later clock", "node"])
+def test_a_skew_reaches_the_caches_and_limiters_of_its_node_only(target: str) -> None:
+    sim = Simulation(seed=1)
+    if target == "earlier clock":
+        NodeClock(sim, "a")
+    caches, limiters = [], []
+    for name, node, clock in [("x", "a", None), ("y", "b", None), ("z", "a", NodeClock(sim, "c"))]:
+        with sim.telemetry.context(node=node):
+            caches.append(Cache(sim, name, ttl=50, clock=clock))
+            limiters.append(RateLimiter(sim, name, lambda: TokenBucket(0.02, 1), clock=clock))
+    for cache, limiter in zip(caches, limiters, strict=True):
+        sim.process(cache.call(lambda: 1, key="tea"))
+        assert limiter.allow()
+    skewed = Node("a") if target == "node" else NodeClock.of(sim, "a")
+    inject(sim, skewed, ClockSkew(offset=100), when=Window(start=1, duration=10))
+    sim.run(until=2)
+
+    for cache in caches:
+        sim.process(cache.call(lambda: 1, key="tea"))
+    sim.run(until=3)
+
+    assert sim.recording.frame(Cache.Hit)["service_id"].to_list() == ["y", "z"]
+    assert [limiter.allow() for limiter in limiters] == [True, False, False]

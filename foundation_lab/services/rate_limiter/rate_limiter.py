@@ -18,6 +18,7 @@ from foundation_lab.simulation.arguments import a_function, length
 from foundation_lab.simulation.calls.invocation import invoke
 from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.simulation.kernel.waiting import trigger
+from foundation_lab.simulation.node_clock import clock_here
 from foundation_lab.simulation.open_work import stating_call
 from foundation_lab.telemetry import events
 from foundation_lab.units.instants import exceeds
@@ -69,7 +70,7 @@ class RateLimiter(Service):
         limit: Factory that creates the limit for each key, such as
             ``lambda: TokenBucket(rate=10, capacity=5)``. The other limits are ``LeakyBucket``,
             ``FixedWindow``, ``SlidingWindow``, ``SlidingCounter`` and ``CycleLimit``.
-        clock: Clock that the limiter reads. Defaults to exact virtual time. If the clock jumps
+        clock: Clock that the limiter reads. Defaults to that of its node. If the clock jumps
             while a request waits, the request is not woken: it finishes its planned wait and then
             reads the clock again.
 
@@ -106,6 +107,7 @@ class RateLimiter(Service):
             limit,
             "Pass a factory function, such as lambda: TokenBucket(rate=1, capacity=1).",
         )
+        clock = clock or clock_here(sim)
         self._clock: ReadableClock = sim if clock is None else clock
         self._lasting = float if clock is None else clock.lasting
         self._limits: dict[str, KeyLimit] = {}
