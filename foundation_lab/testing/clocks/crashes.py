@@ -80,9 +80,9 @@ def collecting() -> Iterator[None]:
                 (threading, "excepthook", excepthook),
                 (Future, "set_exception", fail),
                 (Future, _GET_RESULT, hand_over),
-                (Future, "exception", _Noticed(Future.exception, collected.retrieve)),
+                (Future, "exception", Noticed(vars(Future)["exception"], collected.retrieve)),
                 # After its first failure, `Executor.map` cancels the other jobs.
-                (Future, "cancel", _Noticed(Future.cancel, collected.retrieve)),
+                (Future, "cancel", Noticed(vars(Future)["cancel"], collected.retrieve)),
             ]
         ):
             yield
@@ -184,7 +184,7 @@ class _Crashes:
         return {text: who for text, who in self.raisers.copy().items() if self._unretrieved[text]}
 
 
-class _Noticed:
+class Noticed:
     """Reports each use of a method. A wrapper would appear in the report of a hang instead."""
 
     def __init__(self, method: Any, notice: Callable[[Any], None]) -> None:

@@ -35,8 +35,8 @@ from foundation_lab.virtual_runtime.tasks.handles import TimerHandle
 CALLBACK_STEPS: Final = 5
 """The steps that a callback counts as, since it costs about as much as five lines of a thread."""
 
-UNSEEN: Final = ", which is never handled; asyncio only logs it"
-"""Continues the step of a story in which a task or a callback dies."""
+UNSEEN: Final = ", which is never handled"
+"""Continues the step of a story in which a task, a callback or a job dies."""
 
 _LOG_OF_FUTURES: Final = logging.getLogger("concurrent.futures")
 """The only witness of an exception in a done-callback, or in the initializer of a pool."""
@@ -230,7 +230,11 @@ class DisturbedRun(HangWatch):
         threading.excepthook = note_thread_error
         _LOG_OF_FUTURES.addFilter(note_callback_error)
         try:
-            with nullcontext() if tracer is None else tracer.reporting_to(self.thread_points):
+            with (
+                self.task_errors.collecting_jobs(),
+                self.task_errors.noticing_reads(),
+                nullcontext() if tracer is None else tracer.reporting_to(self.thread_points),
+            ):
                 if self.has_threads or sim.living():  # a fixture may have started threads
                     self.thread_points.follow()
                 yield
@@ -243,7 +247,7 @@ class DisturbedRun(HangWatch):
             raise error
 
     def fail_with_unhandled_exception(self) -> BaseException | None:
-        """Fail a run that has passed if a task or callback has died of a bug; return the exception.
+        """Fail a passed run if a task, callback or job has died of a bug; return the exception.
 
         Only after the teardown is it certain that no code retrieves an exception. An injected error
         is no bug, and neither is that of a connection whose other end has given up.

@@ -139,3 +139,62 @@ def test_it():
 
     result.assert_outcomes(failed=failed, passed=1 - failed)
     assert ("ended with ZeroDivisionError" in result.stdout.str()) == bool(failed)
+
+
+JOBS = """
+import contextlib, time, pytest
+from concurrent.futures import ThreadPoolExecutor
+
+def take(stock):
+    if stock:
+        time.sleep(0)
+        stock.pop()
+
+def take_twice(keep):
+    stock = ["tea"]
+    with ThreadPoolExecutor(2) as pool:
+        keep(pool.submit(take, stock))
+        time.sleep(0.01)
+        keep(pool.submit(take, stock))
+"""
+"""Jobs that fail only if they overlap."""
+
+
+def test_the_exception_of_a_job_whose_result_is_never_read_is_found(pytester):
+    tests = "def test_it():\n    take_twice(lambda future: None)"
+
+    found = run(pytester, JOBS, tests)
+
+    found.assert_outcomes(failed=1)
+    found.stdout.fnmatch_lines(["! *ends with IndexError, *never handled*"])
+    run(pytester, JOBS, tests, options=[replay_of(found)]).assert_outcomes(failed=1)
+
+
+def test_exceptions_of_jobs_that_are_read_given_up_or_usual_are_no_findings(pytester):
+    tests = """
+@pytest.fixture
+def futures():
+    futures = []
+    yield futures
+    for future in futures:
+        future.exception()
+
+def test_read_by_a_fixture(futures):
+    take_twice(futures.append)
+
+def test_read():
+    futures = []
+    take_twice(futures.append)
+    for future in futures:
+        with contextlib.suppress(IndexError):
+            future.result()
+
+def test_given_up():
+    take_twice(lambda future: future.cancel())
+
+def test_usual():
+    with ThreadPoolExecutor(1) as pool:
+        pool.submit([].pop)
+    take_twice(lambda future: None)
+"""
+    run(pytester, JOBS, tests).assert_outcomes(passed=4)

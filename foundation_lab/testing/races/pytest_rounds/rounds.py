@@ -145,7 +145,7 @@ class Rounds:
         restart_timeout(self.item)
         run = DisturbedRun(points, self.tracer, self.conditions, tells=tells)
         bench = Bench(self.plan.trials[0], self.plan, is_a_round=True, run=run)
-        with unheard():
+        with unheard(), run.task_errors.noticing_reads():  # a fixture may read a future, too
             if self._has_own_clock is None:
                 bench.has_own_clock = can_have_own_clock(self.item, bench.trial, self.plan)
             else:
