@@ -45,28 +45,33 @@ def require_one_row_per_call(calls: Any) -> None:
     Raises:
         TypeError: The rows are periods.
     """
+    are_certain, doubt = examine_periods(calls)
+    if are_certain:
+        raise TypeError(f"Expected one row per call, got a resampled dataframe. Either {_REMEDY}.")
+    if doubt:
+        warn(f"{doubt}, {_REMEDY}.")
+
+
+def examine_periods(calls: Any) -> tuple[bool, str | None]:
+    """Return whether the rows are certainly periods, and else a warning without its remedy."""
     rows = dataframes.to_polars(series_as_durations(calls.head(_EXAMINED)))
     step = _step(rows, calls)
     statistic = next(filter(_STATISTIC.search, rows.columns), None)
     has_only_statistics = statistic is not None and not {"duration", "outcome"} & {*rows.columns}
     if dataframes.is_resampled(calls) or _has_mean_ids(rows) or (step and has_only_statistics):
-        raise TypeError(f"Expected one row per call, got a resampled dataframe. Either {_REMEDY}.")
+        return True, None
     if step is None:
-        return
+        return False, None
     message = (
         f"The frame has a row every {step:g} s and may be aggregated, but each row is counted as "
         "one call"
     )
     if statistic is not None:
-        remedy = f"If the column {statistic!r} is an aggregate, {_REMEDY}."
-    elif "outcome" not in rows.columns and _has_aggregated_durations(rows, calls, step):
-        remedy = (
-            f"If the rows are aggregates, {_REMEDY}. If they are individual calls, add an "
-            "'outcome' column."
-        )
-    else:
-        return
-    warn(f"{message}. {remedy}")
+        return False, f"{message}. If the column {statistic!r} is an aggregate"
+    if "outcome" not in rows.columns and _has_aggregated_durations(rows, calls, step):
+        remedy = "If the rows are individual calls, add an 'outcome' column"
+        return False, f"{message}. {remedy}. If they are aggregates"
+    return False, None
 
 
 def _step(rows: pl.DataFrame, given: object) -> float | None:

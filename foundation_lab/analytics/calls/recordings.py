@@ -21,6 +21,7 @@ from foundation_lab.analytics.inputs.frames import (
 from foundation_lab.analytics.inputs.rows import refuse_several
 from foundation_lab.recording.calls.table import ROOT_COLUMNS, SCHEMA
 from foundation_lab.recording.frames import dataframes
+from foundation_lab.recording.inputs.frame_logs import has_non_requests
 from foundation_lab.recording.inputs.opening import imported_work
 from foundation_lab.recording.manifest.schema import EMPTY_OUTCOMES, Facts, TableFacts
 from foundation_lab.recording.missing_data.unknown_outcomes import are_unsure, without_old_mark
@@ -157,7 +158,7 @@ def _needs_import(rows: pl.DataFrame) -> bool:
         return True
     if "outcome" not in rows.columns:
         return log.is_log or "outcome" in log.roles
-    return (
+    return has_non_requests(rows) or (
         not rows["outcome"].cast(pl.String).is_in(OUTCOMES).all(ignore_nulls=are_unsure(rows).any())
     )
 

@@ -13,7 +13,7 @@ from foundation_lab.recording.calls.table import requests_among
 from foundation_lab.recording.frames import dataframes
 from foundation_lab.recording.missing_data.unknown_outcomes import without_old_mark
 from foundation_lab.tables.roles import statuses
-from foundation_lab.tables.roles.columns import letters
+from foundation_lab.tables.roles.columns import HEADINGS, find, letters
 from foundation_lab.tables.roles.log_columns import SAMPLE, LogColumns
 
 _OF_A_RUN: Final = {"sequence", "time", "correlation_id"}
@@ -34,7 +34,7 @@ def log_in(frame: Any, arguments: Mapping[str, Any]) -> pl.DataFrame | None:
     """
     is_declared = any(arguments.get(name) is not None for name in ("kind", "failed"))
     head = dataframes.to_polars(frame.head(SAMPLE))
-    if is_declared or head.is_empty() or is_of_a_run(head):
+    if is_declared or head.is_empty() or is_of_a_run(head) or dataframes.is_resampled(frame):
         return None
     sample = LogColumns.of(head)
     named = {*_as_names(arguments.get("column")), *_as_names(arguments.get("time"))}
@@ -52,7 +52,14 @@ def work_in(frame: Any) -> pl.DataFrame:
 
     Among a run's calls, only the requests count. An import would add the calls whose request had
     not finished, because their parent is missing.
+
+    Raises:
+        TypeError: The rows are periods.
     """
+    if dataframes.is_resampled(frame):
+        raise TypeError(
+            "Expected one row per request, got a resampled dataframe. Pass the original one."
+        )
     rows = without_old_mark(frame, dataframes.to_polars(frame))
     if is_of_a_run(rows) and {"parent", "kind", "service"}.issubset(rows.columns):
         requests = requests_among(rows)
@@ -106,14 +113,21 @@ def has_own_columns(rows: pl.DataFrame) -> bool:
     has_words = rows.schema.get("outcome") in (pl.String, pl.Categorical, pl.Enum)
     has_words |= "outcome" in rows.columns and not rows["outcome"].count()  # pandas reads NaN
     has_durations = rows.schema.get("duration", pl.String) != pl.String
-    return has_words and has_durations and (is_of_a_run(rows) or not _has_non_requests(rows))
+    return has_words and has_durations and (is_of_a_run(rows) or not has_non_requests(rows))
 
 
-def _has_non_requests(rows: pl.DataFrame) -> bool:
+def has_non_requests(rows: pl.DataFrame) -> bool:
+    """Return whether rows with an `outcome` include connections, or requests in flight."""
     names = (name for name in rows.columns if re.fullmatch(statuses.STATUS_HEADING, letters(name)))
     codes = {str(code).removesuffix(".0") for name in names for code in rows[name].unique()}
     words = {statuses.as_word(str(word)) for word in rows["outcome"].unique()}
-    return str(statuses.SWITCHING_PROTOCOLS) in codes or not words.isdisjoint(statuses.PENDING)
+    if str(statuses.SWITCHING_PROTOCOLS) in codes or not words.isdisjoint(statuses.PENDING):
+        return True
+    headings = filter(
+        None, (find(rows.columns, HEADINGS[role]) for role in ("method", "operation"))
+    )
+    texts = rows.select(headings).select(pl.col(pl.String, pl.Categorical, pl.Enum).cast(pl.String))
+    return bool(codes) and any(each.str.contains("^CONNECT( |$)").any() for each in texts)
 
 
 def _as_names(given: Any) -> set[str]:

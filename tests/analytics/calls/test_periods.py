@@ -89,3 +89,18 @@ def test_calls_give_no_warning(name):
 def test_each_function_that_counts_calls_checks_its_frame(function):
     with pytest.raises(TypeError, match="one row per call"):
         function(PERIODS["ids"]())
+
+
+def test_analyses_read_a_resampled_duration_as_a_series(tmp_path):
+    requests = lab.run("first_run", until=6).to_pandas("requests")
+    means = requests[["duration"]].resample("500ms").mean()
+    for analysis in (lab.percentiles, lab.trends):
+        assert analysis(means).frame.equals(analysis(means, kind="series").frame)
+    assert "stream" in lab.percentiles(means, kind="requests").frame
+    with pytest.raises(TypeError, match="resampled"):
+        lab.report(means.rename(columns={"duration": "duration_s"}), tmp_path / "means.html")
+
+
+def test_analyses_warn_of_probable_periods():
+    with pytest.warns(UserWarning, match='kind="series"'):
+        lab.percentiles(PROBABLY_PERIODS["largest"]())

@@ -270,3 +270,21 @@ def test_rows_that_stand_for_many_requests_are_refused_without_an_import(columns
 def test_a_series_of_counts_is_no_weight():
     series = pl.DataFrame({"time": [1.0, 2.0], "latency_ms": [20, 900], "count": [990, 10]})
     assert set(lab.percentiles(series).frame["series"]) == {"latency_ms", "count"}
+
+
+@pytest.mark.parametrize(
+    "tunnel",
+    [
+        {"method": "CONNECT", "status": 200},
+        {"request": "CONNECT db:443 HTTP/1.1", "status": 200},
+        {"method": "GET", "status": 101},
+    ],
+)
+def test_connections_are_no_requests_beside_a_duration_and_an_outcome(tunnel):
+    usual = dict(zip(tunnel, ["GET" if "method" in tunnel else "GET / HTTP/1.1", 200], strict=True))
+    rows = [usual | {"duration": timedelta(seconds=0.1)}] * 90
+    rows += [tunnel | {"duration": timedelta(seconds=500)}] * 10
+    times = pl.Series([1_772_452_800 + n**1.1 for n in range(100)])
+    log = pl.DataFrame(rows).with_columns(time=times, outcome=pl.lit("ok"))
+    assert lab.percentiles(log).frame.select("count", "p99").row(0) == pytest.approx((90, 0.1))
+    assert lab.compare(log, log).requests == (90, 90)

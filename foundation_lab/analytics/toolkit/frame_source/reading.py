@@ -8,6 +8,7 @@ from typing import Any, Final
 import polars as pl
 
 from foundation_lab._interface.literals import literal
+from foundation_lab.analytics.calls.periods import examine_periods
 from foundation_lab.analytics.inputs.arguments import group_columns, require_columns
 from foundation_lab.analytics.inputs.frames import Timed, as_polars, holds_seconds
 from foundation_lab.analytics.inputs.rows import (
@@ -38,6 +39,7 @@ from foundation_lab.analytics.toolkit.frame_source.time_values import parse_time
 from foundation_lab.analytics.toolkit.query import SERIES, STREAM, Query, Scope
 from foundation_lab.analytics.toolkit.subjects import Label, Subject
 from foundation_lab.analytics.utilisation.reading import period_of
+from foundation_lab.errors import warn
 from foundation_lab.prose import Note, code, sentence
 from foundation_lab.recording.events import Events
 from foundation_lab.recording.frames import dataframes
@@ -78,6 +80,7 @@ def read_frame(data: Any, query: Query) -> tuple[Scope, list[Subject]]:
     if rows.is_empty():
         raise ValueError("The dataframe has no rows to analyse.")
     layout.require_split_columns(rows)
+    query = _as_series_if_resampled(frame, rows, query)
     outcomes, doubts = declared_outcomes(rows, frame, query.failed)
     declared = rows if outcomes is None else rows.with_columns(outcomes)
     logs.refuse_weights(declared, query)
@@ -92,6 +95,16 @@ def read_frame(data: Any, query: Query) -> tuple[Scope, list[Subject]]:
         if type(error) is ValueError and (advice := reader.advice()):
             raise ValueError(f"{error}\n{advice}") from None
         raise
+
+
+def _as_series_if_resampled(frame: Any, rows: pl.DataFrame, query: Query) -> Query:
+    """Keep a `duration` that was averaged over periods from being read as that of requests."""
+    if "duration" not in rows.columns or query.kind is not None or query.is_request_log:
+        return query
+    are_periods, doubt = examine_periods(frame)
+    if doubt:
+        warn(f'{doubt}, pass kind="series".')
+    return replace(query, kind="series") if are_periods else query
 
 
 def _of_log(log: logs.Log, query: Query, doubts: list[str]) -> tuple[Scope, list[Subject]]:
