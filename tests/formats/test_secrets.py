@@ -118,6 +118,10 @@ def test_query_string_may_be_percent_encoded():
         "ALTER USER ann PASSWORD '{}'",
         "Authorization: Bearer {}",
         "the key ghp_{} was refused",
+        "the path /v1/key%3Dsk-{}/items was refused",
+        "the path /v1%2Fghp_{} was refused",
+        "the path /v1/npm_{}/items was refused",
+        "the path /v1/ya29.{}/items was refused",
     ],
 )
 def test_messages_and_attributes_lose_their_secrets(tmp_path, text):

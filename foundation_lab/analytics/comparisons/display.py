@@ -108,7 +108,7 @@ def main_chart(result: Changes, overview: Overview | None) -> list[Block]:
     """Return the runs over each other for each key figure, or else the comparison's own plot."""
     if not result.measures:
         return []
-    found = result._displayed
+    found = for_pages(result)._displayed
     if overview is None or found is None or not (lines := charted(found, overview._runs)):
         return [Figure(partial(_untitled, result._chart))]
     runs = overview._runs

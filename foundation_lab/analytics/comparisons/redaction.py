@@ -1,4 +1,4 @@
-"""Changes as pages show them: a slice by a field that is not a known label keeps only its name."""
+"""Changes as they are displayed: a slice by a field that is no known label keeps only its name."""
 
 from __future__ import annotations
 
@@ -17,8 +17,12 @@ def for_pages(result: Changes) -> Changes:
     """Return a result without the values of its private columns, and with a note on them."""
     private = result.private_columns
     findings = tuple(without_values(each, private) for each in result.findings)
+    undecided = tuple(without_values(each, private) for each in result.undecided)
     hidden = dict.fromkeys(
-        name for each in result.findings for name in each.conditions if name in private
+        name
+        for each in (*result.findings, *result.undecided)
+        for name in each.conditions
+        if name in private
     )
     notes = result.notes
     if hidden:
@@ -29,7 +33,14 @@ def for_pages(result: Changes) -> Changes:
     if overview is not None:
         slices = [without_values(change, private) for change in overview.slices]
         overview = replace(overview, slices=slices)
-    return replace(result, findings=findings, notes=notes, private_columns=(), _overview=overview)
+    return replace(
+        result,
+        findings=findings,
+        undecided=undecided,
+        notes=notes,
+        private_columns=(),
+        _overview=overview,
+    )
 
 
 def without_values(change: Change, private: Collection[str]) -> Change:

@@ -13,6 +13,7 @@ import polars as pl
 from foundation_lab.analytics.comparisons import display, wording
 from foundation_lab.analytics.comparisons.context import context_of_sides
 from foundation_lab.analytics.comparisons.objectives import Objectives
+from foundation_lab.analytics.comparisons.redaction import for_pages
 from foundation_lab.analytics.comparisons.search import least_change
 from foundation_lab.analytics.comparisons.settings import Replay
 from foundation_lab.analytics.comparisons.violations import ChangedRule, headline_on
@@ -256,7 +257,7 @@ class Changes(Result):
         columns: The columns whose values were tried as slices.
         notes: What could not be compared.
         noun: As in `Change`.
-        private_columns: The columns that are not known labels; pages and figures hide their values.
+        private_columns: The columns that are not known labels; displays hide their values.
         replay: For two simulations with the same seed: that seed, and what was changed.
         settings: For sweeps or more than two runs, the names of the later sides.
     """
@@ -288,7 +289,7 @@ class Changes(Result):
         if self._rules:
             return headline_on(self._rules)
         if self._objectives and (flips := self._objectives.flips):
-            found = self._displayed
+            found = for_pages(self)._displayed
             harm = wording.harm_in(found, flips[0].step.setting) if found else ""
             return self._objectives.headline(harm)
         return self._card.headline
@@ -348,7 +349,7 @@ class Changes(Result):
 
     @cached_property
     def _card(self) -> Card:
-        return display.card_of(self._of_metrics)
+        return display.card_of(for_pages(self._of_metrics))
 
     @property
     def _of_metrics(self) -> Changes:

@@ -51,7 +51,7 @@ _RARER: Final = {
     r"""((?i-u:password): )[^\s"']+""": _HIDDEN,
     r"((?i-u:password|identified by) ')[^']+": _HIDDEN,  # in SQL
     # Tokens with a known form: keys, JSON Web Tokens, and the paths of Telegram, Slack and Discord.
-    rf"(^|[^[:word:]])(?:{KNOWN_KEY})": _HIDDEN,
+    rf"(^|[^[:word:]]|%[0-9A-Fa-f]{{2}})(?:{KNOWN_KEY})": _HIDDEN,
     r"eyJ[[:word:]-]{8,}\.[[:word:].-]*": "***",
     r"(/bot)[0-9]+:[[:word:]-]+": _HIDDEN,
     r"(/services/T[A-Z0-9]+/B[A-Z0-9]+/|/api/webhooks/[0-9]{17,}/)[[:word:]-]+": _HIDDEN,

@@ -128,11 +128,13 @@ def test_comparison_names_the_field_and_hides_its_value_unless_it_was_asked_for(
     before = formats.read(traces(folder / "before.jsonl", slow_from=1200))
     after = formats.read(traces(folder / "all.jsonl", slow_from=0)).between(0, 79)
     changes = lab.compare(before, after)
-    assert MARK in str(changes)
+    assert MARK in changes.findings[0].slice
+    assert leaks(str(changes) + changes.headline + changes._repr_html_()) == set()
     pages = [text_of(write_report(changes, folder / name)) for name in ("c.html", "c.xlsx")]
     assert leaks("".join([*pages, charts.plot(changes).to_json()])) == set()
     assert all("may be private" in each for each in pages)
     asked = lab.compare(before, after, by="customer")
+    assert "qqz-customer" in str(asked)
     assert "customer = qqz-customer" in text_of(write_report(asked, folder / "c.html"))
 
 
