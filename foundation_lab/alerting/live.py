@@ -16,12 +16,14 @@ from foundation_lab.alerting.history import AlertHistory
 from foundation_lab.alerting.notifying.dispatch import Dispatcher
 from foundation_lab.alerting.notifying.recipients import Recipients, recipients_of, unix_time
 from foundation_lab.alerting.on_events.alert import Transition
-from foundation_lab.alerting.on_events.rules import readers_of, selections_of
+from foundation_lab.alerting.on_events.observation import observe
+from foundation_lab.alerting.on_events.rules import readers_of, selections_of, texts_of
 from foundation_lab.alerting.on_series.rules import alert_rules, series_rules
 from foundation_lab.alerting.promql import PROMETHEUS, checked_version
 from foundation_lab.telemetry.context import NO_CAUSE
 from foundation_lab.telemetry.events import alert as events
 from foundation_lab.telemetry.muting import notifying
+from foundation_lab.telemetry.unmatched import WantedTexts
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -259,10 +261,13 @@ class Watch:
 
     def _listen(self, rules: Sequence[ThresholdRule | PatternRule]) -> None:
         patterns = [pattern for rule in rules for pattern in rule.patterns]
+        self._texts: list[WantedTexts] = []
         for rule in rules:
             if rule.patterns:  # rules on series have none
                 self._sim.telemetry._doubts.selections += selections_of(rule)
                 self._sim.telemetry._doubts.add_readers(readers_of(rule))
+                self._texts += (each for each in texts_of(rule) if each.missing)
+        self._sim.telemetry._doubts.texts += self._texts
         if patterns:
             # A failure in the handler is a bug of this package and must not be hidden.
             self._sim.telemetry.attach_many(
@@ -306,7 +311,12 @@ class Watch:
             self._timer = None
 
     def _see(self, record: Record) -> None:
-        self._act(self._pager.feed(record))
+        seen = observe(record)
+        for texts in self._texts:
+            for field, missing in texts.missing.items():
+                if missing and texts.selects(record.name):
+                    texts.see(field, seen.fields.get(field))
+        self._act(self._pager.feed(seen))
 
     def _wake(self) -> None:
         self._timer = None

@@ -10,11 +10,16 @@ or field must fit their classes unless the run's own events justify it.
 
 from __future__ import annotations
 
-from functools import lru_cache
+from functools import cached_property, lru_cache
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from foundation_lab.errors import UnknownName, nearest, warn_without_failing
-from foundation_lab.telemetry.event import NAMESPACE, attributes_of, catalogue
+from foundation_lab.telemetry.event import (
+    NAMESPACE,
+    attributes_of,
+    catalogue,
+    fields_of as declared_fields,
+)
 from foundation_lab.telemetry.near_names import resembles
 from foundation_lab.telemetry.pattern import (
     are_alike,
@@ -23,10 +28,10 @@ from foundation_lab.telemetry.pattern import (
     name_matcher,
     stored_names,
 )
-from foundation_lab.telemetry.spelling import is_misspelt
+from foundation_lab.telemetry.spelling import choices, is_misspelt, is_misspelt_value
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Collection, Iterable
+    from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 
     from foundation_lab.telemetry.shared_names import EventReader
 
@@ -34,6 +39,9 @@ if TYPE_CHECKING:
     """Returns the field names of a stored table."""
 
 _PREFIX: Final = f"{NAMESPACE}."
+
+_MOST_VALUES: Final = 1_000
+"""A field with more values holds ids, which resemble each other by chance."""
 
 
 class Selection(NamedTuple):
@@ -54,6 +62,60 @@ class Selection(NamedTuple):
     is_pattern: bool = True
 
 
+class WantedTexts:
+    """The texts that the filters of a metric or rule name, and those that its events had.
+
+    A text that never occurs may be right, as ``error`` is in a healthy run. It is a mistake if the
+    event's class excludes it, or if it is a misspelling of one that did occur.
+
+    Attributes:
+        missing: By field, the texts that have not occurred yet.
+    """
+
+    def __init__(self, selection: Selection, *filters: Mapping[str, object]) -> None:
+        self._selection = selection
+        self.missing: dict[str, set[str]] = {}
+        for field, condition in (pair for where in filters for pair in where.items()):
+            wanted = condition.get("not") if isinstance(condition, dict) else condition
+            listed = wanted if isinstance(wanted, list | tuple | set | frozenset) else [wanted]
+            if texts := {each for each in listed if type(each) is str and each}:
+                self.missing.setdefault(field, set()).update(texts)
+        self._seen: dict[str, set[str]] = {field: set() for field in self.missing}
+
+    @cached_property
+    def selects(self) -> Callable[[str], bool]:
+        """Returns whether a rule's pattern matches an event name."""
+        return name_matcher(self._selection.event)
+
+    def see(self, field: str, value: object) -> None:
+        """Note the value that an event has in one of the `missing` fields."""
+        if isinstance(value, str):
+            self.missing[field] -= {value, value.strip('"')}  # an object is recorded as JSON
+            if len(self._seen[field]) < _MOST_VALUES:
+                self._seen[field].add(value)
+
+    def mistakes(self, stored: Collection[str]) -> Iterator[str]:
+        """Yield a warning for each wrong text, given the names of the stored tables."""
+        if not any(self.missing.values()):
+            return
+        selection = self._selection
+        names = {*_selected(selection, catalogue), *_selected(selection, stored)}
+        are_declared = all(name in catalogue for name in names)
+        fields = [
+            each for name in names if are_declared for each in declared_fields(catalogue[name])
+        ]
+        for field, texts in self.missing.items():
+            declared = [each.values for each in fields if each.name == field]
+            possible = sorted(set().union(*declared)) if all(declared) else []
+            seen = sorted(self._seen[field]) if len(self._seen[field]) < _MOST_VALUES else []
+            for text in sorted(texts.difference(possible)):
+                if known := possible or [each for each in seen if is_misspelt_value(text, each)]:
+                    yield (
+                        f"{selection.reader} filters on {field}={text!r}, which no event has; "
+                        f"{choices(text, known)}"
+                    )
+
+
 class Doubts:
     """Selections to check against the recorded events. Each problem is reported once."""
 
@@ -61,6 +123,7 @@ class Doubts:
         self, selections: Iterable[Selection] = (), readers: Iterable[EventReader] = ()
     ) -> None:
         self.selections = list(selections)
+        self.texts: list[WantedTexts] = []
         self.readers: dict[object, EventReader] = {}
         self.add_readers(readers)
         self._checked = (0, 0)
@@ -83,6 +146,10 @@ class Doubts:
         self, run: object, stored: Collection[str], fields_of: FieldsOf, *, in_model: bool
     ) -> None:
         """Warn about the selections that do not fit the `stored` tables; never raise."""
+        for mistake in (each for texts in self.texts for each in texts.mistakes(stored)):
+            if mistake not in self._reported:
+                self._reported.add(mistake)
+                warn_without_failing(mistake)
         state = len(self.selections) + len(self.readers), len(stored)
         if state == self._checked:  # tables only gain fields, so there is no new problem
             return

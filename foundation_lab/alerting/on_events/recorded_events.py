@@ -17,6 +17,7 @@ from foundation_lab.alerting.on_events.rules import (
     ThresholdRule,
     readers_of,
     selections_of,
+    texts_of,
 )
 from foundation_lab.telemetry.event import fields_of, subject_of
 from foundation_lab.telemetry.pattern import StoredName, class_of_table
@@ -42,6 +43,13 @@ def observations(
         (each for rule in rules for each in selections_of(rule)),
         (each for rule in rules for each in readers_of(rule)),
     )
+    doubts.texts += (each for rule in rules for each in texts_of(rule) if each.missing)
+    for texts in doubts.texts:
+        for name in filter(texts.selects, recording.counts):
+            table = _table(recording, name, set(texts.missing))
+            for field in texts.missing.keys() & table.columns:
+                for value in table[field].unique(maintain_order=True):
+                    texts.see(field, value)
     in_model = not recording.facts.is_of_application
     doubts.check_recorded(recording, recording.counts, recording.schema, in_model=in_model)
     tests = [(rule, hearing(rule)) for rule in rules]

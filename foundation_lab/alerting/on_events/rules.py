@@ -28,7 +28,7 @@ from foundation_lab.alerting.on_events.observation import (
 )
 from foundation_lab.telemetry.pattern import StoredName, declared_class, dotted, name_matcher
 from foundation_lab.telemetry.shared_names import EventReader, filtered_fields
-from foundation_lab.telemetry.unmatched import Selection
+from foundation_lab.telemetry.unmatched import Selection, WantedTexts
 from foundation_lab.units.quantities import (
     PositiveSeconds,
     Seconds,
@@ -349,6 +349,14 @@ def selections_of(rule: ThresholdRule | PatternRule) -> list[Selection]:
         return [selection(rule.event, [*rule.where, *rule.matching], rule.measurement)]
     ends = [] if rule.resolve_on is None else [selection(rule.resolve_on, [*rule.resolve_where])]
     return [selection(rule.event, [*rule.where]), *ends]
+
+
+def texts_of(rule: ThresholdRule | PatternRule) -> list[WantedTexts]:
+    """Return the texts that a rule's filters name, for each of its patterns."""
+    first, *ends = selections_of(rule)
+    if isinstance(rule, ThresholdRule):
+        return [WantedTexts(first, rule.where, rule.matching)]
+    return [WantedTexts(first, rule.where), *(WantedTexts(end, rule.resolve_where) for end in ends)]
 
 
 def readers_of(rule: ThresholdRule | PatternRule) -> list[EventReader]:

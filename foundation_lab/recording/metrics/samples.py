@@ -263,6 +263,8 @@ class Samples(ABC):
             mismatch = why_absent(metric.event, stored) or self._why_valueless(track)
         for reason in filter(None, (mismatch, *sorted(track.problems))):
             self._report(f"{selection.reader} {reason}")
+        for mistake in track.wanted.mistakes(stored) if is_final else ():
+            self._report(mistake)
 
     def _warn_if_shared(self, track: MetricTrack[Any]) -> None:
         metric = track.metric

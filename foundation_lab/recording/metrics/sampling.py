@@ -18,6 +18,7 @@ from foundation_lab.recording.metrics.distributions import Distributions
 from foundation_lab.recording.metrics.grouping import Labels, Numbering, matches
 from foundation_lab.telemetry.metrics.metric import Counter, Gauge, Histogram, Metric, Summary
 from foundation_lab.telemetry.promql.notation import number_text
+from foundation_lab.telemetry.unmatched import Selection, WantedTexts
 from foundation_lab.units.instants import latest
 
 if TYPE_CHECKING:
@@ -139,6 +140,7 @@ class MetricTrack(ABC, Generic[M]):
         series: The number of each series by its label values.
         exposed: The samples by the name under which rules find them.
         problems: Why events were ignored or lack a label, as the rest of a warning.
+        wanted: The texts in its conditions, some of which may be misspelt.
         skips_negatives: Whether negative values are ignored instead of ending the run.
         has_events: Whether any event was fed.
         has_values: Whether any of them had a value.
@@ -155,6 +157,8 @@ class MetricTrack(ABC, Generic[M]):
             for field, wanted in metric.where.items()
             if isinstance(wanted, Mapping) or callable(wanted)
         }
+        title = f"{type(metric).__name__} {metric.name!r}"
+        self.wanted = WantedTexts(Selection(title, metric.event, is_pattern=False), metric.where)
         self.skips_negatives = False
         self.has_events = self.has_values = False
         self.series: dict[Labels, int] = {}
@@ -170,6 +174,10 @@ class MetricTrack(ABC, Generic[M]):
         fields = [rows.texts[field] for field in metric.by]
         values = np.ones(len(times)) if metric.value is None else rows.numbers[metric.value]
         tests = [matches(rows.texts[field], wanted) for field, wanted in metric.where.items()]
+        for field, missing in self.wanted.missing.items():
+            codes, known = rows.texts[field].codes, rows.texts[field].texts
+            for code in np.unique(codes[codes >= 0]).tolist() if missing else ():
+                self.wanted.see(field, known[code])
         if metric.value is not None:
             tests.append(~np.isnan(values))
         self.has_events |= len(times) > 0
