@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 import numpy as np
 
 from foundation_lab.analytics.overview.components import component_tracks
 from foundation_lab.analytics.overview.faults import faults_in, lanes_in
 from foundation_lab.analytics.overview.limits import Limits
-from foundation_lab.analytics.overview.pooling import summed_processes, tracks_of
+from foundation_lab.analytics.overview.pooling import sliver_below, summed_processes, tracks_of
 from foundation_lab.analytics.overview.runs import Purpose, ShownRun
 from foundation_lab.analytics.overview.tracks import stream_tracks
 from foundation_lab.analytics.overview.wording import problems_of
@@ -28,10 +28,6 @@ from foundation_lab.stream_metrics.study import Replicate, Study
 if TYPE_CHECKING:
     from foundation_lab.analytics.toolkit.source import Source
     from foundation_lab.stream_metrics.items import Numbers
-
-_SLIVER: Final = 1 / 4
-_LONGEST_SLIVER: Final = 60.0
-"""A sliver is shorter than this part of a window, and than so many seconds."""
 
 
 class Observed(NamedTuple):
@@ -89,7 +85,9 @@ def run_of(
     # The workers of a sweep may have summarised each window, and no other period.
     starts = [] if is_sweep else [start for lane in seeds[0].lanes for start, _ in lane.spans]
     first_fault = min(starts, default=None)
-    tracks = list(tracks_of([seed.tracks for seed in seeds], study, edges, first_fault))
+    tracks = list(
+        tracks_of([seed.tracks for seed in seeds], study, edges, windows.length, first_fault)
+    )
     run = seeds[0]._replace(label=label, scope=scope, first_window=number, edges=edges)
     if not is_sweep:
         return run._replace(tracks=tracks)
@@ -116,7 +114,7 @@ def _edges(scope: Scope, origin: float, windows: Windows) -> tuple[int, Numbers]
 
 def _without_slivers(number: int, edges: Numbers, windows: Windows) -> tuple[int, Numbers]:
     """Join a sliver at either end to its neighbour: one request in 10 ms is no load of 100/s."""
-    shortest = min(windows.length * _SLIVER, _LONGEST_SLIVER)
+    shortest = sliver_below(windows.length)
     if len(edges[1:-1]) and edges[-1] - edges[-2] < shortest:
         edges = np.delete(edges, -2)
     if len(edges[1:-1]) and edges[1] - edges[0] < shortest:

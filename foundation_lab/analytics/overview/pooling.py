@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from itertools import chain, zip_longest
+from itertools import chain, cycle, zip_longest
 from statistics import fmean
 from typing import TYPE_CHECKING, Any, Final
 
@@ -31,9 +31,17 @@ _TIMED: Final = Metric("timed", COUNT, "timed", lambda t: t.latencies.size)
 _SUMMED: Final = {"requests", "withdrawn", "preempted", "rejected", "hits", "lookups", "times_open"}
 """The counts of components. Their other figures are extremes or means across the seeds."""
 
+_SLIVER: Final = 1 / 4
+_LONGEST_SLIVER: Final = 60.0
+"""A sliver is shorter than this part of a window, and than so many seconds."""
+
 
 def tracks_of(
-    seeds: Sequence[Sequence[Track]], study: Study, edges: Numbers, first_fault: float | None
+    seeds: Sequence[Sequence[Track]],
+    study: Study,
+    edges: Numbers,
+    window: float,
+    first_fault: float | None,
 ) -> Iterator[Track]:
     """Yield the streams and then the components of one setting, whose work is `study`."""
     by_name: dict[tuple[str, str], list[Track]] = {}
@@ -46,6 +54,10 @@ def tracks_of(
     metrics = _ARRIVALS, *_IN_WINDOWS
     figures = measure(study, "stream", periods=windows_between(edges), metrics=metrics)
     columns = {name: column_of(figures, name) for name in figures.low}
+    # Slivers remain where edges are shared. One request in 10 ms is no load of 100 a second.
+    is_sliver = (np.diff(edges) < sliver_below(window)) & (len(edges) > 2)
+    rates = zip(columns["arrivals"], cycle(is_sliver))
+    columns["arrivals"] = [math.nan if is_short else rate for rate, is_short in rates]
     unfinished, count = figures.tally.cut_off.size + figures.tally.unknown.size, len(edges) - 1
     usual = [math.nan] * len(totals.keys)
     if first_fault is not None and first_fault > edges[0]:
@@ -63,6 +75,11 @@ def tracks_of(
         if track.details is None:
             windows = {name: _padded(own, count) for name, own in track.windows.items()}
             yield track._replace(windows=windows)
+
+
+def sliver_below(window: float) -> float:
+    """Return the length below which the remainder of a window is too short for a rate."""
+    return min(window * _SLIVER, _LONGEST_SLIVER)
 
 
 def summed_processes(

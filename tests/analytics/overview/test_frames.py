@@ -154,3 +154,15 @@ def test_sliver_of_a_window_is_no_peak(first, metric):
     log = pl.DataFrame({"start": starts, "duration_ms": 5, "status": 200})
     rates = lab.overview(log).series.filter(metric=metric)["value"]
     assert rates.to_list() == pytest.approx([1] * len(rates), rel=0.1)
+
+
+def test_sliver_is_no_peak_of_load_where_edges_are_shared():
+    def model(seed):
+        sim = fl.Simulation(seed)
+        fl.Workload(sim, "web", fl.constant_rate(1), lambda: None)
+        return sim
+
+    run, sweep = lab.run(model, until=60.01), lab.sweep(model, seeds=2, until=60.01, workers=1)
+    for found in (lab.overview(run, window=10), lab.overview(sweep)):
+        rates = found.series.filter(metric="arrivals")["value"]
+        assert rates.fill_nan(None).max() == pytest.approx(1)
