@@ -202,6 +202,8 @@ class Lane(NamedTuple):
 
     @property
     def _in_runs(self) -> str:
+        if self.runs in {("before",), ("after",)}:  # they would read as prepositions
+            return f" in the '{self.runs[0]}' run"
         return f" in {first_few(map(code, self.runs), _MOST_RUNS)}" if self.runs else ""
 
 

@@ -18,6 +18,7 @@ from foundation_lab.charts.drawing.timeline import Timeline
 from foundation_lab.charts.palette import BLACK, GREY, colours_of
 from foundation_lab.charts.shapes.curves import Curve, Panel
 from foundation_lab.charts.shapes.lines import MOST_PANELS, lines
+from foundation_lab.experiments.impact.ranking import leading_metric, leading_row
 from foundation_lab.recording.work.kinds import JOURNEYS, REQUESTS
 from foundation_lab.units.formatting import window_for
 from foundation_lab.units.values import NUMBER, PER_SECOND, SECONDS
@@ -30,7 +31,7 @@ if TYPE_CHECKING:
     from foundation_lab.stream_metrics.items import Items
     from foundation_lab.stream_metrics.measure import Figures
 
-_Figure: TypeAlias = Literal["failed", "mean", "started", "in_flight"]
+_Figure: TypeAlias = Literal["failed", "mean", "p50", "p99", "started", "in_flight"]
 
 _FIGURES: Final[dict[str, _Figure]] = {
     "errors": "failed",
@@ -45,6 +46,8 @@ _HEADINGS: Final[dict[_Figure, tuple[str, str]]] = {
     "failed": ("failed", PER_SECOND),
     "in_flight": ("begun and not ended", NUMBER),
     "mean": ("mean latency excluding failures", SECONDS),
+    "p50": ("p50 latency excluding failures", SECONDS),
+    "p99": ("p99 latency excluding failures", SECONDS),
     "started": ("begun", PER_SECOND),
 }
 """The name and the unit of each metric."""
@@ -109,8 +112,19 @@ def _panels(impact: Impact) -> list[_Panel]:
     for effects in streams.values():
         harmed = {measure for effect in effects for measure in effect.harmed}
         figures = dict.fromkeys(figure for name, figure in _FIGURES.items() if name in harmed)
-        panels += [_Panel(effects[0], figure) for figure in figures]
+        latency = _latency_of(impact, effects[0])
+        panels += [_Panel(effects[0], latency if each == "mean" else each) for each in figures]
     return [panel for panel in panels if not any(_repeats(panel, other) for other in panels)]
+
+
+def _latency_of(impact: Impact, stream: WorkEffect) -> _Figure:
+    """Return the percentile that the headline or the table names for a stream, or else the mean."""
+    rows = impact._shown_rows
+    for row in (leading_row(impact.recording, rows), *rows):
+        if (row.kind, row.group) == (stream.pair.kind, stream.group) and row.degraded:
+            named: dict[str, _Figure] = {"p50": "p50", "p99": "p99"}
+            return named.get(leading_metric(row), "mean")
+    return "mean"
 
 
 def _repeats(panel: _Panel, other: _Panel) -> bool:
