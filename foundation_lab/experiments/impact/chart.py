@@ -118,13 +118,11 @@ def _panels(impact: Impact) -> list[_Panel]:
 
 
 def _latency_of(impact: Impact, stream: WorkEffect) -> _Figure:
-    """Return the percentile that the headline or the table names for a stream, or else the mean."""
-    rows = impact._shown_rows
-    for row in (leading_row(impact.recording, rows), *rows):
-        if (row.kind, row.group) == (stream.pair.kind, stream.group) and row.degraded:
-            named: dict[str, _Figure] = {"p50": "p50", "p99": "p99"}
-            return named.get(leading_metric(row), "mean")
-    return "mean"
+    """Return the percentile of a stream that the headline is about, or else the mean."""
+    row = leading_row(impact.recording, impact._shown_rows)
+    is_lead = row.kind == stream.pair.kind and stream.group in {row.group, None}
+    named: dict[str, _Figure] = {"p50": "p50", "p99": "p99"}
+    return named.get(leading_metric(row), "mean") if is_lead and row.degraded else "mean"
 
 
 def _repeats(panel: _Panel, other: _Panel) -> bool:

@@ -69,7 +69,7 @@ def test_many_targets_share_a_lane_that_keeps_the_kind_and_all_periods():
 def test_a_lane_of_only_some_runs_names_them():
     both, own = Lane("a", "1 s", ((1, 2),)), Lane("b", "3 s", ((3, 4),))
     lanes = lanes_of_runs([("before", [both]), ("after", [both, own])])
-    assert [lane.note for lane in lanes] == ["1 s", "3 s in after"]
+    assert [lane.note for lane in lanes] == ["1 s", "3 s in the 'after' run"]
 
 
 def test_very_many_bands_that_overlap_become_one():

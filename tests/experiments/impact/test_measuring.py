@@ -252,7 +252,7 @@ def test_impact_needs_a_run_with_work():
 def test_plot_without_failures_has_the_latency_of_the_first_counterfactuals():
     delays = [("db", Latency(delay=0.1), Window(start=n, duration=1)) for n in range(1, 10, 2)]
     chart = impact_chart(impact_of(shop(*delays), until=20))
-    assert [each.heading for each in chart.panels] == ["requests: mean latency excluding failures"]
+    assert [each.heading for each in chart.panels] == ["requests: p50 latency excluding failures"]
     assert (list(chart.notes), chart.has_joint_tooltip) == (
         ["in windows of 1 s", "single faults: the first 4 of 5"],
         True,
