@@ -43,7 +43,8 @@ def test_a_comparison_hides_its_private_values_as_a_section():
     before = pl.DataFrame({"tenant": ["acme", "zeta"] * 100, "duration": [0.01, 0.1] * 100})
     after = before.with_columns(duration=pl.Series([0.01, 0.3] * 100))
     found = replace(lab.compare(before, after, by="tenant"), private_columns=("tenant",))
-    assert "zeta" in str(found)
+    assert "zeta" in found.findings[0].slice
+    assert "zeta" not in str(found)
     for shown in page_of, markdown_of, workbook_of:
         assert "tenant" in str(shown(found))
         assert "zeta" not in str(shown(found))
