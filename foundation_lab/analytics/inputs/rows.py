@@ -248,8 +248,6 @@ def lack_of_calls(source: object) -> str | None:
     if counts and not remedies:
         event = max(counts, key=counts.__getitem__).removeprefix(f"{NAMESPACE}.")
         remedies = [f"pass an event table instead, such as recording.frame({event!r})"]
-    if isinstance(source, Events) and not counts and source.facts.is_simulated:
-        remedies = ["to observe SimPy processes on a `Simulation`, run it inside `lab.record()`"]
     return Note("this recording has no calls that have ended", "; ".join(remedies))
 
 
