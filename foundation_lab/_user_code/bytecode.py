@@ -52,6 +52,22 @@ def subject_of(steps: Sequence[dis.Instruction], index: int) -> int | None:
     return None
 
 
+def parts_of(whole: dis.Instruction, steps: Sequence[dis.Instruction]) -> Iterator[dis.Instruction]:
+    """Yield the steps that compute the operand of a step such as ``yield f(x)``."""
+    start, end = _start_of(whole), _end_of(whole)
+    for step in steps:
+        first, last = _start_of(step), _end_of(step)
+        if start and end and first and last and start < first and last <= end:
+            yield step
+
+
+def _end_of(step: dis.Instruction) -> tuple[int | None, int] | None:
+    where = step.positions
+    if where is None or where.end_col_offset is None:
+        return None
+    return where.end_lineno, where.end_col_offset
+
+
 def _start_of(step: dis.Instruction) -> tuple[int | None, int] | None:
     where = step.positions
     return None if where is None or where.col_offset is None else (where.lineno, where.col_offset)

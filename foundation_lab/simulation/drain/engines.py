@@ -182,7 +182,7 @@ class Engine:
             return _is_due(wait)
         if (event := getattr(wait, "event", None)) is not None:
             return _is_due(event)
-        return wait is None or _frames_of(worker)[-1].f_code.co_name == "sleep"
+        return wait is None or frames_of_worker(worker)[-1].f_code.co_name == "sleep"
 
     def needs_no_load(self, worker: Any, wait: Any) -> bool:
         """Return whether no newer work could end a worker's wait."""
@@ -209,11 +209,11 @@ class Engine:
             seen.add(worker)
             own = [
                 frame
-                for frame in _frames_of(worker)
+                for frame in frames_of_worker(worker)
                 if not is_installed_file(frame.f_code.co_filename)
             ]
             function = own[-1].f_code.co_name if own else function
-            worker = _awaited_by(worker) or worker
+            worker = awaited_worker(worker) or worker
         if type(worker) is Process:
             words = blocked([worker])[0].waiting_for
         elif isinstance(worker, simpy.Process):
@@ -321,7 +321,7 @@ def _is_due(wait: Any) -> bool:
     return type(wait) is int or bool(getattr(wait, "triggered", False))
 
 
-def _awaited_by(worker: Any) -> Any:
+def awaited_worker(worker: Any) -> Any:
     """Return the process or task for whose end a worker waits, if any."""
     wait = lowlevel.awaited_by(worker) if isinstance(worker, simpy.Process) else worker._fut_waiter
     wait = getattr(wait, "event", wait)
@@ -332,7 +332,7 @@ def _awaited_by(worker: Any) -> Any:
     return wait if hasattr(wait, "_fut_waiter") else None
 
 
-def _frames_of(worker: Any) -> list[FrameType]:
+def frames_of_worker(worker: Any) -> list[FrameType]:
     """Return the frames in which a worker is suspended, the outermost first."""
     if not isinstance(worker, simpy.Process):
         return list(frames_awaiting(worker.get_coro()))

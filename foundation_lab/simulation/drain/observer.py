@@ -16,6 +16,7 @@ from foundation_lab.recording.manifest.followed_work import FollowedWork
 from foundation_lab.recording.work import from_aggregates, kinds
 from foundation_lab.recording.work.follower import End, Follower
 from foundation_lab.recording.work.from_aggregates import AGENT_MESSAGES, JOBS, MESSAGES, SESSIONS
+from foundation_lab.simulation.drain.hangs import Hangs
 from foundation_lab.simulation.drain.journeys import JourneyWatch
 from foundation_lab.simulation.drain.load import DrainedLoad
 from foundation_lab.simulation.drain.workers import DrainedWorkers
@@ -235,10 +236,13 @@ class Observer:
     ) -> FollowedWork:
         own = [(item.start, worker) for item, worker in items if follower.follows(item.start)]
         waits_for = _WITHOUT_A_WORKER.get(follower.group.kind, "")
+        has_hang = False
         if own and follower.still_open:
             _, oldest = min(own, key=lambda pair: pair[0])
             waits_for = self._engine.describe_wait(oldest)
-        return follower.result(finale, [start for start, _ in own], waits_for)
+            workers = (worker for _, worker in own)
+            has_hang = not finale.has_broken and Hangs(self._engine).is_any_among(workers)
+        return follower.result(finale, [start for start, _ in own], waits_for, has_hang=has_hang)
 
     def _state_of_open_journeys(self, finale: Finale, found: Sequence[FollowedWork]) -> StateName:
         """Return the state of the later parts that have not ended, given that of the run's own."""
