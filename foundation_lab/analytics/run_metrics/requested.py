@@ -128,7 +128,7 @@ def _add_closer_readings(
     """Read a metric as an objective does, wherever the outcome's totals tell less than the events.
 
     Totals do not know of missing data, of doubtful outcomes or of work that still waits at a
-    resource. A further percentile would come from a sketch, and be up to 1 % off.
+    resource or in a store. A further percentile would come from a sketch, and be up to 1 % off.
     """
     has_doubts = bool(gaps_in(run.facts) or cautions_on_failures(run))
     for name in dict.fromkeys(metrics):
@@ -139,7 +139,9 @@ def _add_closer_readings(
             with suppress(Unmeasurable, UnknownName):
                 outcome.readings[name] = meter.read(Objective.named(name))
         elif whose in outcome.streams and names.is_of_work(key) and name not in outcome.figures:
-            if not has_doubts and (key in METRICS or names.percentile_of(key) is None):
+            is_further = key not in METRICS and names.percentile_of(key) is not None
+            may_be_in_stores = run.facts.stores and names.quantile_of(key) is not None
+            if not (has_doubts or is_further or may_be_in_stores):
                 continue
             try:
                 outcome.readings[name] = meter.read(Objective.named(name))

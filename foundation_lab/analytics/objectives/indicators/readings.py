@@ -11,6 +11,7 @@ import polars as pl
 
 from foundation_lab.analytics.objectives.indicators import particular
 from foundation_lab.analytics.objectives.indicators.each_value import for_each_value
+from foundation_lab.analytics.objectives.indicators.in_stores import waits_in_stores
 from foundation_lab.analytics.objectives.indicators.items import (
     deadline_of,
     graded_work,
@@ -55,7 +56,7 @@ from foundation_lab.recording.work.kinds import (
     has_clients,
 )
 from foundation_lab.recording.work.leaderless import ELECTED, NEVER_ELECTED, is_long
-from foundation_lab.stream_metrics.items import Items, State
+from foundation_lab.stream_metrics.items import State
 from foundation_lab.stream_metrics.measure import measure_tally
 from foundation_lab.stream_metrics.metrics import METRICS, percentile, success_within
 from foundation_lab.stream_metrics.periods import is_inside
@@ -180,29 +181,41 @@ class Meter:
             defects=run.facts.defects,
             plural=work.kind.plural,
         )
-        if work.where and reading.bounds is None and reading.quantile is not None:
-            reading = self._with_open_work(objective, reading, account.started(group))
+        if reading.bounds is None and (reading.quantile is not None or names.deadline_of(key)):
+            reading = self._with_open_work(objective, reading, work, group)
         if work.kind == JOURNEYS or is_simpy_model(run.counts):
             return reading._replace(journeys=account.groups if group is None else [totals])
         if work.kind == LEADERLESS:
             return self._of_leaderless(objective, reading)
         return reading
 
-    def _with_open_work(self, objective: Objective, reading: RunFigure, items: Items) -> RunFigure:
-        """Give a part's latency bounds, if its work that was not followed has already raised it.
+    def _with_open_work(
+        self, objective: Objective, reading: RunFigure, work: Work, group: str | None
+    ) -> RunFigure:
+        """Give a latency bounds, if work that was not followed has already made it worse.
 
         Three messages that have waited for 40 s are nothing to a queue whose flooding tenant waits
-        for minutes. But they may be a tenth of a small tenant's work.
+        for minutes. But they may be a tenth of a small tenant's work. Likewise, the entities that
+        have left a SimPy model say nothing of those that pile up in its stores.
         """
-        is_cut_off = items.is_in(State.IN_FLIGHT)
-        if reading.value is None or not is_cut_off.any():
+        run, account = self._run, self._account(work, objective)
+        if work.where and reading.quantile is not None:
+            items = account.started(group)
+            ages = run.horizon[1] - items.start[items.is_in(State.IN_FLIGHT)]
+        else:
+            ages = waits_in_stores(work, period_of(run, objective))
+        if reading.value is None or not len(ages):
             return reading
-        ages = self._run.horizon[1] - items.start[is_cut_off]
-        so_far = Tally.of_durations(np.append(items.latencies, ages))
-        (value,) = measure_tally(so_far, [self._metric(objective)]).values.values()
-        if value <= reading.value:
+        if reading.quantile is None:  # the share that met a deadline
+            count, late = account.client(group).count, (ages > deadline_of(run, objective)).sum()
+            bounds = Bounds(reading.value * float(count / (count + late)), reading.value)
+        else:
+            so_far = Tally.of_durations(np.append(account.started(group).latencies, ages))
+            (value,) = measure_tally(so_far, [self._metric(objective)]).values.values()
+            bounds = Bounds(reading.value, value)
+        if bounds.high <= bounds.low:
             return reading
-        return reading._replace(bounds=Bounds(reading.value, value), why_bounded=_STILL_WAITING)
+        return reading._replace(bounds=bounds, why_bounded=_STILL_WAITING)
 
     def _metric(self, objective: Objective) -> Metric:
         if names.deadline_of(objective.key):
