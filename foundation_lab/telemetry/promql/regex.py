@@ -9,6 +9,9 @@ from typing import Final, cast
 _MOST_BYTES: Final = 2**28
 r"""The most memory for a pattern. The default of 8 MB refuses ``\pL{1,999}``, which Go accepts."""
 
+_ESCAPES: Final = re.compile(r"\\Q.*?(?:\\E|\Z)|\\.", re.DOTALL)
+r"""An escape sequence, or the literal text from ``\Q`` to ``\E``."""
+
 _REMEDIES: Final = {
     r"\(\?<?[=!].*": "RE2 has no lookaround, so use a second matcher, with !~ for a negative one",
     r"\\[1-9]|\(\?P=?": "RE2 has no backreferences, so list the alternatives",
@@ -32,6 +35,8 @@ def pattern(text: str, *, dotall: bool = False) -> re.Pattern[str]:
     """
     import re2  # noqa: PLC0415  (the light installation lacks it)
 
+    if r"\C" in _ESCAPES.findall(text):  # RE2 takes it for any byte, but Go refuses it
+        raise ValueError(rf"{text!r} is not a valid regular expression: write a dot for \C")
     options = re2.Options()
     options.dot_nl = dotall
     options.max_mem = _MOST_BYTES

@@ -25,6 +25,8 @@ from foundation_lab.telemetry.promql.regex import pattern
         ("[+--]", ",", ","),
         (r"\p{Greek}+", "aβλ", "βλ"),
         (r"\pL{1,999}", "1é", "é"),
+        (r"\\C", r"\C", r"\C"),
+        (r"\Q\C", r"\C", r"\C"),
         ("(?<name>a)|(?P<name>b)", "b", "b"),
     ],
 )
@@ -41,6 +43,12 @@ def test_pattern_of_python_alone_is_refused_without_any_output(text, capfd):
     with pytest.raises(ValueError, match="is not a valid regular expression"):
         pattern(text)
     assert capfd.readouterr() == ("", "")
+
+
+@pytest.mark.parametrize("text", [r"\C+", r"\\\C", r"\Qa\E\C"])
+def test_escape_for_one_byte_is_refused_as_in_go(text):
+    with pytest.raises(ValueError, match="is not a valid regular expression"):
+        pattern(text)
 
 
 @pytest.mark.parametrize("expr", ['up{a=~"(?!b).*"}', 'label_replace(up, "a", "", "b", "(?!c)")'])
