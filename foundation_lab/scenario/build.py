@@ -59,7 +59,7 @@ def build(
         row_limit=row_limit,
         draws=scenario.draws,
     )
-    sim.load_limit.most_requests = scenario.max_requests
+    sim.load_limit_check.most_requests = scenario.max_requests
     sim.scenario = scenario.model_dump(mode="json", by_alias=True)
     if any(workload.kind == "replay" for workload in scenario.workloads.values()):
         REPLAYING[sim] = ServiceTimes()

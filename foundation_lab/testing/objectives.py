@@ -40,7 +40,7 @@ def _problems(sim: Simulation) -> Iterator[str]:
     from foundation_lab.testing.vacuity.subject import CheckedRun
 
     # A fixture may declare objectives for tests that only inspect the model.
-    if not (sim.run_count or sim.now or CheckedRun(sim).custom_events):
+    if not (sim.times_advanced or sim.now or CheckedRun(sim).custom_events):
         return
     run = sim.recording
     if was_judged(run):  # the test may well assert that the gate fails

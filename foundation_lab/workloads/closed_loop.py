@@ -230,7 +230,7 @@ class ClosedLoop(Sender):
             )
 
     def _live(self, user: _User) -> Generator[Any, Any, None]:
-        next_id = self.sim.request_ids(self.name, next(self._numbers))
+        next_id = self.sim.request_id_maker(self.name, next(self._numbers))
         try:
             if self.think_first and not user.leaving:
                 yield from self._think(user)

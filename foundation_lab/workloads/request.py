@@ -97,7 +97,7 @@ def request(
     draw = None if attributes is None else drawing(sim, client, attributes)
     # A recording finds attributes by the correlation id, so other attributes need another id.
     is_new = draw is not None or telemetry.running.context.correlation_id is None
-    with telemetry.context(correlation_id=sim.request_ids(client)() if is_new else None):
+    with telemetry.context(correlation_id=sim.request_id_maker(client)() if is_new else None):
         if is_new:
             _give_attributes(sim, RequestAttributes({}, client))
         return (yield from entered(RequestCounter(sim, client, draw), call))

@@ -126,7 +126,7 @@ class Sessions(Workload):
         session = self.sim.telemetry.new_id()
         steps = self.journey.steps(self._journeys)
         plan = [(step, self._think_time_of(step).sample(self._thoughts)) for step in steps]
-        next_id = self.sim.request_ids(self.name, self.sessions)
+        next_id = self.sim.request_id_maker(self.name, self.sessions)
         self.sessions += 1
         self.active += 1
         process = self.sim.process(self._session(session, plan, next_id), name=self.name)

@@ -105,7 +105,7 @@ class Workload(Sender):
         self.call = call
         self._arrivals = arrivals
         self._stream = sim.stream(f"workload.{name}.arrivals")
-        self._next_id = sim.request_ids(name)
+        self._next_id = sim.request_id_maker(name)
         self._pace: Pace | None = None
         self._begun = False
         self._turn: DescribedWait | None = None
@@ -118,7 +118,7 @@ class Workload(Sender):
         volume = getattr(arrivals, "volume", None)  # the user's class may mean something else
         self._volume = volume if isinstance(volume, Volume) else Volume(0.0)
         self.process = sim.process(self._send(), name=f"{name}.arrivals", daemon=True)
-        sim.load_limit.declare(name, self._load_until)
+        sim.load_limit_check.declare(name, self._load_until)
 
     # -- the load ------------------------------------------------------------------------------
 
@@ -228,7 +228,7 @@ class Workload(Sender):
             if self._begun and self.process.is_alive:
                 self.process.throw(_Repaced(pace))
         pace.change(now, factor=factor, running=running)
-        self.sim.load_limit.declare(self.name, self._load_until)
+        self.sim.load_limit_check.declare(self.name, self._load_until)
         if self._turn is not None and not self._turn.triggered:
             self._set_timer(pace, self._turn)
         self.sim.telemetry.emit(events.workload.LoadChanged(self.name, self.load))

@@ -8,6 +8,7 @@ from foundation_lab.errors import DeadlockError, InvariantError, SchedulingError
 from foundation_lab.services import Backend
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.simulation.kernel.run_loop import PROGRESS_EVERY
+from foundation_lab.workloads import Workload, poisson
 
 SEED = 32
 
@@ -283,6 +284,18 @@ def test_conditions_are_instances_of_simpys() -> None:
     assert isinstance(sim.all_of([]), simpy.AllOf)
     assert isinstance(sim.any_of([]), simpy.AnyOf)
     assert isinstance(sim.event() & sim.event(), simpy.events.Condition)
+
+
+@pytest.mark.parametrize(
+    "name", ["load_limit", "observation", "request_ids", "run_count", "use_count"]
+)
+def test_model_may_keep_its_own_state_under_an_everyday_name(name: str) -> None:
+    sim = Simulation(seed=SEED)
+    setattr(sim, name, ["mine"])
+    Workload(sim, "web", poisson(rate=5), Backend(sim, "db", service_time=0.01).request)
+    sim.run(until=2)
+    assert sim.telemetry.sequence > 0
+    assert getattr(sim, name) == ["mine"]
 
 
 def test_completion_omits_internal_names() -> None:

@@ -36,7 +36,11 @@ def model_or_recording(given: Runnable) -> Runnable:
             "A gate needs the whole run. To judge a period, use "
             "lab.gate(run.with_objectives(at_most=..., start=..., until=...))."
         )
-    if isinstance(given, Simulation) and (given.run_count or given.now) and given.keep == "events":
+    if (
+        isinstance(given, Simulation)
+        and (given.times_advanced or given.now)
+        and given.keep == "events"
+    ):
         return given.recording
     return given
 

@@ -110,7 +110,7 @@ def simulation_that_keeps_time() -> Simulation | None:
 def _is_in_virtual_time(bus: Telemetry) -> bool:
     """Return whether the calling code runs on the clock of the bus's simulation."""
     sim: Simulation = bus._clock
-    return sim.observation.is_running or _is_in_a_block(sim)
+    return sim.run_observers.is_running or _is_in_a_block(sim)
 
 
 def _is_in_a_block(sim: Simulation) -> bool:

@@ -63,7 +63,9 @@ class ForeignUse:
         self._sim = sim
         self._runs = 0
         self._earlier = [
-            (link, other.run_count) for link in _THREAD.simulations if (other := link()) is not None
+            (link, other.times_advanced)
+            for link in _THREAD.simulations
+            if (other := link()) is not None
         ]
         if current_call() is None:  # those of a model function end with its run
             # Collecting a simulation runs its processes' cleanup code, which looks like activity.
@@ -105,7 +107,11 @@ class ForeignUse:
         is_managed = self._sim.end_of_run.is_managed
         for link, runs in self._earlier:
             other = link() if runs or is_managed else None
-            if other is not None and other.run_count == runs and other.telemetry not in listening:
+            if (
+                other is not None
+                and other.times_advanced == runs
+                and other.telemetry not in listening
+            ):
                 yield other
 
     def _warn_of_activity(self, other: Simulation) -> None:

@@ -125,7 +125,7 @@ class Plausibility:
 
     def fault_planned(self, kind: str, target: str, start: float) -> None:
         """Note a fault that cannot begin before `start`."""
-        is_from_setup = not self._sim.observation.is_running
+        is_from_setup = not self._sim.run_observers.is_running
         self._planned.append(_PlannedFault(start, kind, target, is_from_setup))
 
     def fault_due(self, target: str, *, has_effect: bool) -> None:
@@ -190,7 +190,7 @@ class Plausibility:
 
     def _late_faults(self) -> Iterator[str]:
         sim = self._sim
-        if not (self._planned and sim.run_count and sim.failure is None and not sim.stopped):
+        if not (self._planned and sim.times_advanced and sim.failure is None and not sim.stopped):
             return
         if math.isinf(sim.peek()):  # the run went on until nothing was left to happen
             return

@@ -94,7 +94,7 @@ class Engine:
         """Let the model emit events again, which are not kept."""
         self.sim.recorder.stop_keeping()
         self.sim.faults.admit_no_new()  # later faults say nothing about the run
-        self.sim.load_limit.most_requests = math.inf  # the steps are limited instead
+        self.sim.load_limit_check.most_requests = math.inf  # the steps are limited instead
         with self.sim.telemetry._reopened():
             yield
 

@@ -91,7 +91,7 @@ def process_until_stopped(
     Raises:
         LivelockError: Time has not advanced for too long; see `Environment.longest_instant`.
     """
-    env.run_count += 1
+    env.times_advanced += 1
     note_use(env)
     if getattr(env.step, "__func__", None) is not type(env)._step:
         while True:  # `step` was overridden, for example by a monitor
@@ -118,7 +118,7 @@ def process_until_stopped(
 def note_use(env: Environment) -> None:
     """Note that an environment is created or run, and so that the one before it was left."""
     USES[0] += 1
-    env.use_count += 1
+    env.times_used += 1
     before = _LAST_USED[0]()
     if before is not None and before is not env:
         before.was_left = True

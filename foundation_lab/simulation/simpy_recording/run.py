@@ -356,7 +356,7 @@ class RecordedRun:
         inner = receiver()
         if inner is self._outer_receiver:
             inner = None
-        if self.sim is self.env or (inner and inner._clock.observation.is_running):
+        if self.sim is self.env or (inner and inner._clock.run_observers.is_running):
             return None
         if self._bus is None:
             self._bus = self.sim.end_of_run.plausibility.bus = ModelBus(self)

@@ -105,7 +105,7 @@ class Application:
         self.ending: Ending | None = None
         self._sim = sim
         self.wanted = wanted
-        self._runs = sim.run_count
+        self._runs = sim.times_advanced
         self._real_time = real_time_of(sim)
         self._real_time.begin_check()
         self._simulated = self._simulated_now()
@@ -127,7 +127,7 @@ class Application:
             if VirtualLock.scheduler is not None:
                 VirtualLock.scheduler.resume_loops()
         now = self._simulated_now()
-        self._block_has_simulated = self._sim.run_count != self._runs
+        self._block_has_simulated = self._sim.times_advanced != self._runs
         self._simulated = min(self._simulated, now, key=list(Simulated).index)
 
     def pauses(
@@ -215,7 +215,11 @@ class Application:
             return Simulated.ALL
         if clock is not None and clock.is_in_a_block:
             has_work = bool(lowlevel.live_processes(sim)) or next_instant(sim) < math.inf
-            return Simulated.SOME if has_work or sim.run_count != self._runs else Simulated.NOTHING
+            return (
+                Simulated.SOME
+                if has_work or sim.times_advanced != self._runs
+                else Simulated.NOTHING
+            )
         return Simulated.NOTHING if self._real_time.is_in_charge else Simulated.ALL
 
     # -- the clock of the suite ----------------------------------------------------------------

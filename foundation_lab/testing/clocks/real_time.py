@@ -123,7 +123,7 @@ class RealTime:
             before, self._read_at = self._read_at, real_now()
             if self.is_following and self.is_in_charge:
                 self._now += self._read_at - before
-                self._sim.observation.skip_to(self._now)
+                self._sim.run_observers.skip_to(self._now)
 
     @contextmanager
     def yielded(self) -> Iterator[None]:

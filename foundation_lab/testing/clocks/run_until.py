@@ -88,10 +88,10 @@ def run_empty(sim: Simulation) -> Ending:
 
     A true run would visit the deadline, where real threads could stamp their events.
     """
-    sim.run_count += 1
+    sim.times_advanced += 1
     note_use(sim)
     sim.go_on()
-    with sim.observation.running():  # its end delivers batches of events
+    with sim.run_observers.running():  # its end delivers batches of events
         return Ending("quiet")
 
 
@@ -106,7 +106,7 @@ def advance(
     deadline = sim.now + within
     watch, guard = RealTimeWatch(current().wall), _Guard(sim)
     before = sim.running
-    sim.run_count += 1
+    sim.times_advanced += 1
     try:
         with watch:
             if done():
@@ -114,7 +114,7 @@ def advance(
             sim.go_on()
             sim.prepare_to_run()
             sim.running = True
-            with sim.observation.running() if receives else nullcontext():
+            with sim.run_observers.running() if receives else nullcontext():
                 return _step_by_step(sim, done, deadline, lambda: guard.look(watch, 1))
     except _Livelock:
         return _livelock(sim)

@@ -370,7 +370,7 @@ class Capture(Listener):
 
     def _question_the_absence(self) -> None:
         # Between two runs, a test may well check that a plain function emits nothing.
-        period, has_run = self._period, self._sim.run_count > 0
+        period, has_run = self._period, self._sim.times_advanced > 0
         if self._warn_if_vacuous(period.why_idle(only_new_work=has_run) if period else None):
             return
         question_absence(str(self), self._sim)

@@ -151,7 +151,9 @@ def _warn_of_defects(simulation: Simulation, item: Any) -> None:
     defects = simulation.end_of_run.conclude()
     unstarted = [defect.text for defect in defects if defect.kind == "unstarted"]
     idle = None
-    if not simulation.run_count and (simulation.living() or simulation.coroutines.loop is not None):
+    if not simulation.times_advanced and (
+        simulation.living() or simulation.coroutines.loop is not None
+    ):
         from foundation_lab.testing.vacuity.activity import why_nothing_ran  # noqa: PLC0415  (heavy)
 
         idle = why_nothing_ran(simulation, getattr(item, "originalname", ""))

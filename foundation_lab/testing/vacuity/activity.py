@@ -49,11 +49,11 @@ class ListeningTime:
 
     def __init__(self, sim: Simulation, application: Application | None = None) -> None:
         self._sim = sim
-        self._began = (sim.run_count, sim.now)
+        self._began = (sim.times_advanced, sim.now)
         self._sequence = sim.telemetry.sequence
         self._application = application or Application(sim)
         self._had_work = sim.peek() < math.inf
-        self._uses_of_others = USES[0] - sim.use_count
+        self._uses_of_others = USES[0] - sim.times_used
         self._unstarted = set(map(id, unstarted(sim)))
         self._under_way = {
             id(each) for each in sim.living() if lowlevel.awaited_by(each) is not STARTING
@@ -62,7 +62,7 @@ class ListeningTime:
     def why_elsewhere(self) -> str | None:
         """Return a reason if the watched simulation was never used, while another one was."""
         sim = self._sim
-        is_unused = not sim.run_count or not (sim.telemetry.sequence or self._had_work)
+        is_unused = not sim.times_advanced or not (sim.telemetry.sequence or self._had_work)
         if not (is_unused and sim.was_left) or self._has_events or sim.peek() < math.inf:
             return None
         return _ELSEWHERE.format(sim.name)
@@ -73,7 +73,7 @@ class ListeningTime:
         if (
             is_shared
             and not self._has_events
-            and USES[0] - self._sim.use_count > self._uses_of_others
+            and USES[0] - self._sim.times_used > self._uses_of_others
         ):
             return Doubt(_ELSEWHERE.format(self._sim.name), Certainty.OTHER_WORK)
         return None
@@ -86,7 +86,7 @@ class ListeningTime:
         sim = self._sim
         if sim.running or sim.active_process is not None:
             return None
-        if (sim.run_count, sim.now) != self._began:
+        if (sim.times_advanced, sim.now) != self._began:
             return self.why_elsewhere()
         has_new_work = any(id(each) not in self._unstarted for each in unstarted(sim))
         has_old_work = sim.peek() < math.inf and not (self._has_events or only_new_work)

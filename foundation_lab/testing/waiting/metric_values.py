@@ -37,7 +37,7 @@ if TYPE_CHECKING:
 
 def observed_metrics(sim: Simulation) -> dict[str, Metric]:
     """Return the observed metrics of events by name, with the count and sum of each histogram."""
-    samples = sim.observation._samples
+    samples = sim.run_observers._samples
     if samples is None:
         return {}
     from foundation_lab.recording.metrics.live import ProbeTrack  # noqa: PLC0415  (numpy is heavy)

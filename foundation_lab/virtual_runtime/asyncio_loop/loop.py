@@ -756,7 +756,7 @@ class VirtualLoop(_Loop):
         self._empty_inbox()
         with (
             suppress(StopSimulation),
-            sim.observation.running(),
+            sim.run_observers.running(),
             self.running(),
         ):
             while True:

@@ -102,7 +102,7 @@ def test_garbage_of_an_earlier_model_is_no_application():
 
 def test_event_that_a_blocked_model_claims_stays_in_the_application(monkeypatch):
     blocked = Simulation()
-    blocked.observation.is_running = True
+    blocked.run_observers.is_running = True
     monkeypatch.setattr(emitting, "receiver_of_an_event", lambda: blocked.telemetry)
     with lab.record() as runs:
         serve(int)

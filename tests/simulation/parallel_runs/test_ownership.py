@@ -184,7 +184,7 @@ def test_unawaited_helper_gives_a_warning():
     def emit_until_noticed():
         for _ in range(200_000):  # on a busy machine, thousands can pass before the model's turn
             job()
-            if sim.observation._listener.doubts:
+            if sim.run_observers._listener.doubts:
                 return
 
     def model():

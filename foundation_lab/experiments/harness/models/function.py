@@ -309,7 +309,7 @@ class FunctionSource:
                 f"{self.name} returned a value of type {type(sim).__name__}, so there is no "
                 "simulation to build. Return a Simulation, which is also a SimPy environment."
             )
-        if sim.run_count:
+        if sim.times_advanced:
             raise TypeError(
                 f"{self.name} already ran its simulation to t={sim.now:g} s. Return the simulation "
                 "without running it."
@@ -592,7 +592,7 @@ class FunctionSource:
         with self._surroundings(), self._recording_block() if self.is_watched else nullcontext():
             returned = called(self, end)
             if isinstance(returned, Simulation):
-                if not returned.run_count:
+                if not returned.times_advanced:
                     obstacle = None
                 if prepare is not None:
                     prepare(returned)
@@ -612,7 +612,7 @@ class FunctionSource:
 
     def _finish(self, sim: Simulation, end: float | None, **watching: Any) -> None:
         """Run a simulation to the end, unless the function has done so."""
-        if sim.run_count and (end is None or self._takes_until):
+        if sim.times_advanced and (end is None or self._takes_until):
             return
         if end is None:
             raise UnusableModel(
@@ -621,7 +621,7 @@ class FunctionSource:
             )
         if not (reached(end, sim.now) or sim.telemetry.sealed):
             complete(sim, end, **watching)
-        elif not sim.run_count:
+        elif not sim.times_advanced:
             raise UnusableModel(
                 f"The simulation in {self.name} starts at t={sim.now:g} s, so it cannot run "
                 f"until={end:g}. Pass a later time."
