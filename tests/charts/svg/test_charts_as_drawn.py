@@ -34,7 +34,7 @@ def test_band_of_a_fault_spans_its_time(draw):
 
 def test_alerts_stand_where_they_fire_and_end():
     shop, noon = checkout_under_outage(), 12 * 60
-    chart = requests.latency(shop)
+    chart = requests.throughput(shop)
     for drawn in (Picture(chart), InReport(chart)):
         fired, resolved = drawn.alerts()
         assert_near([each - noon for each in fired], [16.5, 2500 / 60, 3400 / 60])
@@ -43,7 +43,7 @@ def test_alerts_stand_where_they_fire_and_end():
 
 
 def test_report_names_faults():
-    assert InReport(requests.latency(RECORDING)).ruler == ["db slowdown 2–5 s"]
+    assert InReport(requests.throughput(RECORDING)).ruler == ["db slowdown 2–5 s"]
 
 
 def test_heat_map_has_slow_calls_above_fast_ones_and_one_scale_for_all_groups():
