@@ -362,7 +362,7 @@ class Session(Awaited):
         self._release()
         self.sim.telemetry.emit(events.coordination.Failed(self.session_id, self.error, duration))
         if not self.wait_for_agents and self._has_lacked_busy_agents(error):
-            self.sim.end_of_run.advise(
+            self.sim.end_of_run_checks.advise(
                 f"{self.protocol.name} sessions on {self.coordinator.name!r} are failing because "
                 "their agents are busy, and busy agents are treated as lost. To wait for them, "
                 "pass wait_for_agents=True to the Coordinator.",

@@ -163,7 +163,7 @@ class Watch:
             )
         self._to = to
         self._prometheus = checked_version(prometheus)
-        self._ending = sim.end_of_run
+        self._ending = sim.end_of_run_checks
         self._dispatcher = Dispatcher(to, is_muted=self._ending.purpose == "repeat")
         self.start = float(sim.now)
         self.first = sim.telemetry.sequence

@@ -233,7 +233,9 @@ class _Plan:
         self._sim, self._fault, self._when = sim, fault, when
         self._stream = sim.stream(f"fault.{self.id}")
         self._later: list[tuple[Any, Any]] = []  # each replica with its set
-        sim.end_of_run.plausibility.fault_planned(fault.kind, target.name, first_chance(when))
+        sim.end_of_run_checks.plausibility.fault_planned(
+            fault.kind, target.name, first_chance(when)
+        )
         # A separate stream keeps the schedule independent of the number of affected requests.
         when.schedule(sim, sim.stream(f"fault.{self.id}.when"), f"fault.{self.id}", self._begin)
 
@@ -254,7 +256,9 @@ class _Plan:
 
     def _begin(self, seconds: float, cause: int | None = None) -> None:
         sim, target, fault = self._sim, self.target, self._fault
-        sim.end_of_run.plausibility.fault_due(target.name, has_effect=has_effect(fault, target))
+        sim.end_of_run_checks.plausibility.fault_due(
+            target.name, has_effect=has_effect(fault, target)
+        )
         if sim.faults.may_begin(self.id):
             later = self._later = [each for each in self._later if _is_member(*each)]
             replicas = [replica for _, replica in later]  # handlers may start more

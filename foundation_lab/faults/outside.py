@@ -126,5 +126,5 @@ def _schedule(sim: Simulation, fault: Fault) -> list[str]:
         first, *others = targets = targets_named(sim, fault.service, fault)
         return schedule_faults(sim, targets if others else first, replace(fault, service=""))
     except (ValueError, SchedulingError) as error:
-        sim.end_of_run.abandon()
+        sim.end_of_run_checks.abandon()
         raise FaultRefused(str(error)) from None

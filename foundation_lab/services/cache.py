@@ -140,7 +140,7 @@ class Cache(Service):
         self._has_loaded = sim.telemetry.emitting(events.cache.Loaded)
         self._puts = sim.telemetry.emitting(events.cache.Put)
         self._evicts = sim.telemetry.emitting(events.cache.Evicted)
-        self._use = sim.end_of_run.plausibility.use_of_cache(name)
+        self._use = sim.end_of_run_checks.plausibility.use_of_cache(name)
         super().__init__(sim, name)
 
     @property

@@ -33,7 +33,7 @@ def busy_ids(sim: Simulation) -> tuple[str, ...]:
 
 def _contexts_of_tasks(sim: Simulation) -> Iterator[Context]:
     """Yield the contexts of tasks, except calls and agents, which keep their last message's id."""
-    loop = sim.coroutines.loop
+    loop = sim.coroutine_runner.loop
     for task in () if loop is None else loop.pending_tasks():
         emitter = getattr(task, "emitter", None)
         if emitter is not None and not emitter.is_call and emitter.context.owner is None:

@@ -66,7 +66,7 @@ class RunObservers:
             self._ticks.resume()
         was_running, self.is_running = self.is_running, True
         try:
-            ending = self._sim.end_of_run
+            ending = self._sim.end_of_run_checks
             with ending.foreign_use.watching(), self._listener, ending.running():
                 yield
         finally:

@@ -207,7 +207,7 @@ def _new_owner_after_process(process: Process, thing: object) -> Owner | None:
 def _receiver(process: Process) -> Owner | None:
     """Return the process or task that waits for the end of a process."""
     sim = process.env
-    loop = sim.coroutines.loop
+    loop = sim.coroutine_runner.loop
     tasks = [] if loop is None else loop.pending_tasks()
     waits = {other: lowlevel.awaited_by(other) for other in sim.living()}
     waits |= {

@@ -49,7 +49,7 @@ def complete(
     """
 
     def interrupt() -> None:
-        sim.end_of_run.is_interrupted = True
+        sim.end_of_run_checks.is_interrupted = True
         sim.stop()
 
     raise_discarded_interrupt()
@@ -71,7 +71,7 @@ def complete(
             message += f". {advice_on_uncaught(error)}"
         elif hint := hint_for(error):
             message += f". {hint}"
-        sim.end_of_run.conclude()
+        sim.end_of_run_checks.conclude()
         if sim.keep == "events":
             raise SimulationFailed(message, sim.recording) from error
         raise SimulationFailed(message, aggregates=sim.aggregates) from error
@@ -79,7 +79,7 @@ def complete(
         sim.stop()
         raise
     else:
-        sim.end_of_run.conclude()
+        sim.end_of_run_checks.conclude()
     finally:
         sim.telemetry.seal()
 

@@ -118,12 +118,12 @@ def entered(ledger: RequestCounter, call: Callable[[], Any]) -> Generator[Any, A
 
                 is_instant = sim.now == started
                 uncalled_functions.check_request(
-                    sim.end_of_run, call, result, is_instant=is_instant
+                    sim.end_of_run_checks, call, result, is_instant=is_instant
                 )
             listed = unstarted_call_in(result) if type(result) in {list, tuple} else None
             del result
             if listed is not None and listed() is None:
-                sim.end_of_run.note_skipped_work(
+                sim.end_of_run_checks.note_skipped_work(
                     f"A request from {client!r} returned a list or tuple of calls, which never "
                     "started. Write a function that makes each call with 'yield from'."
                 )

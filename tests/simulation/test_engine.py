@@ -287,7 +287,7 @@ def test_conditions_are_instances_of_simpys() -> None:
 
 
 @pytest.mark.parametrize(
-    "name", ["load_limit", "observation", "request_ids", "run_count", "use_count"]
+    "name", ["coroutines", "end_of_run", "load_limit", "observation", "request_ids", "run_count"]
 )
 def test_model_may_keep_its_own_state_under_an_everyday_name(name: str) -> None:
     sim = Simulation(seed=SEED)

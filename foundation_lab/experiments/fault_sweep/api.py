@@ -309,7 +309,7 @@ def _built(source: Source, variant: str | None, warm_up: Any) -> tuple[Simulatio
     """Return the simulation, whose components are the targets, and the measured part of a run."""
     with ignoring_warnings():  # the runs repeat them
         sim = source.simulation(variant)
-        sim.end_of_run.abandon()
+        sim.end_of_run_checks.abandon()
         scenario = source.declared_for({} if variant is None else {VARIANT: variant})
     until = cast("FunctionSource", source).until if scenario is None else scenario.horizon
     since = max(float(sim.now), seconds(warm_up, "warm_up") if warm_up else -math.inf)

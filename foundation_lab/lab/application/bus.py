@@ -114,5 +114,5 @@ def _is_in_virtual_time(bus: Telemetry) -> bool:
 
 
 def _is_in_a_block(sim: Simulation) -> bool:
-    clock = sim.coroutines.clock
+    clock = sim.coroutine_runner.clock
     return clock is not None and clock.is_in_a_block

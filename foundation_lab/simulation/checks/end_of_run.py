@@ -195,7 +195,7 @@ class Ending:
         """End a simulation that will never run, without warnings from its monitors and tasks."""
         self.is_silent, self.purpose = True, "repeat"
         self.conclude()
-        loop = self._sim.coroutines.loop
+        loop = self._sim.coroutine_runner.loop
         for task in () if loop is None else loop.pending_tasks():
             task.get_coro().close()
 
@@ -219,7 +219,7 @@ class Ending:
 
     def _bugs(self) -> list[Defect]:
         """Return a defect for each line at which a task or callback raised an unhandled error."""
-        loop, call = self._sim.coroutines.loop, current_call()
+        loop, call = self._sim.coroutine_runner.loop, current_call()
         if loop is None:
             return []
         reported: list[tuple[Any, Any]] = [

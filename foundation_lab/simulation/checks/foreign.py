@@ -47,7 +47,7 @@ def warn_if_foreign(sim: Simulation, *components: object) -> None:
         # Only components have a `kind`. Any other object may raise from its `__getattr__`, or be a
         # test harness whose `sim` has not been updated yet.
         owner = getattr(component, "sim", sim) if hasattr(type(component), "kind") else sim
-        if owner is not sim and hasattr(owner, "end_of_run"):
+        if owner is not sim and hasattr(owner, "end_of_run_checks"):
             _warn(sim, f"The {_title(component)} belongs to a different simulation.")
 
 
@@ -104,7 +104,7 @@ class ForeignUse:
         listening = [each.bus for each in SIMULATIONS.copy()]
         # Simulations that are built together and then stepped by hand may be coupled on purpose.
         # That is impossible under `lab.run`, which runs one from start to end.
-        is_managed = self._sim.end_of_run.is_managed
+        is_managed = self._sim.end_of_run_checks.is_managed
         for link, runs in self._earlier:
             other = link() if runs or is_managed else None
             if (
@@ -138,7 +138,7 @@ def _title(component: Any) -> str:
 
 
 def _warn(sim: Simulation, problem: str) -> None:
-    sim.end_of_run.advise(f"{problem} {USE_ONE_SIMULATION}", ForeignComponent)
+    sim.end_of_run_checks.advise(f"{problem} {USE_ONE_SIMULATION}", ForeignComponent)
 
 
 class _Thread(threading.local):

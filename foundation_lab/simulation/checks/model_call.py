@@ -51,7 +51,9 @@ class ModelCall:
     @property
     def cautions(self) -> tuple[Caution, ...]:
         """The plausibility findings of the simulation that ran last."""
-        return () if self.last_run is None else self.last_run.end_of_run.plausibility.cautions()
+        return (
+            () if self.last_run is None else self.last_run.end_of_run_checks.plausibility.cautions()
+        )
 
 
 @contextmanager

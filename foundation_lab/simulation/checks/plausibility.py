@@ -170,7 +170,7 @@ class Plausibility:
         # A handler of events only observes the work, although it runs in the same process.
         if is_in_work and self._sim.telemetry._handling == NO_CAUSE:
             place = place_of_users_code(reversed(stack))
-            self._sim.end_of_run.note_skipped_work(
+            self._sim.end_of_run_checks.note_skipped_work(
                 f"The call time.sleep(){place} took no virtual time. Use 'yield "
                 "sim.timeout(seconds)' instead."
             )
@@ -220,7 +220,7 @@ def note_unused_wait(wait: Event, text: str) -> None:
     """Note a discarded wait. Outside a process, it may just keep the simulation going."""
     for checks in _in_a_process():
         if wait.env is checks._env:
-            checks._sim.end_of_run.note_skipped_work(text)
+            checks._sim.end_of_run_checks.note_skipped_work(text)
 
 
 def warn_of_lost_waits(cautions: Iterable[Caution]) -> None:

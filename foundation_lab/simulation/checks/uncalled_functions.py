@@ -49,13 +49,15 @@ def check_returned_function(source: object, result: object) -> None:
     sim: Any = getattr(receiver(), "_clock", None)
     name, owner = getattr(result, "__name__", "function"), getattr(result, "__self__", None)
     is_service_call = name in {"request", "call"} and hasattr(owner, "sim")
-    if not (hasattr(sim, "end_of_run") and (is_service_call or returns_unstarted_work(result))):
+    if not (
+        hasattr(sim, "end_of_run_checks") and (is_service_call or returns_unstarted_work(result))
+    ):
         return
     code, frames = getattr(source, "__code__", None), list(_waiting_frames(sim.active_process))
     if _is_whole_work(frames) or (
         code is not None and _has_no_effect(code) and _is_dropped(frames)
     ):
-        sim.end_of_run.note_skipped_work(_on_uncalled(result, code))
+        sim.end_of_run_checks.note_skipped_work(_on_uncalled(result, code))
 
 
 def check_request(ending: Ending, source: object, result: object, *, is_instant: bool) -> None:

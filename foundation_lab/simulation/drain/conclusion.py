@@ -88,7 +88,7 @@ def drained(
         in_background: The servers and replica sets whose calls are jobs that no request awaits.
     """
     engine = model if isinstance(model, Engine) else Engine(model)
-    sim, facts, ending = engine.sim, run.facts, engine.sim.end_of_run
+    sim, facts, ending = engine.sim, run.facts, engine.sim.end_of_run_checks
     is_of_the_end = (len(run), facts.until) == (sim.recorder.rows, engine.now)
     if facts.status != "complete" or not is_of_the_end or ending.is_drained:
         return run
@@ -136,7 +136,7 @@ def _drain(
     with at_first_interrupt(watchdog.interrupt), permit() if permit else nullcontext() as obstacle:
         if obstacle is not None:
             return _Findings(failure=obstacle)
-        engine.sim.end_of_run.is_drained = True
+        engine.sim.end_of_run_checks.is_drained = True
         every = {(group.kind, group.name): group for group in groups}
         every |= {(each.kind, each.name): each for each in suspects.groups_in_tables(run)}
         observer = Observer(engine, run, list(every.values()), servers)
@@ -178,16 +178,16 @@ def _observed(
         for each, follower in zip(followed, observer.followers.values(), strict=False)
         if phases.breakdown and (unknown := unknown_in(each, follower.group.totals.open))
     ]
-    awaited = engine.sim.end_of_run.awaited_tasks()
+    awaited = engine.sim.end_of_run_checks.awaited_tasks()
     return _Findings(tuple(followed), tuple(estimates), awaited, breakdown=phases.breakdown)
 
 
 def _with_findings(run: _Run, found: _Findings, sim: Simulation) -> _Run:
-    facts, withdrawn = run.facts, sim.end_of_run.withdraw(found.awaited)
+    facts, withdrawn = run.facts, sim.end_of_run_checks.withdraw(found.awaited)
     reason = found.failure or found.breakdown
     # If a model function finishes its own simulation, its caller may still drain that.
     if reason and not (reason == NEEDS_FUNCTION and current_call()):
-        excused = sim.end_of_run.excuse_tasks(reason)
+        excused = sim.end_of_run_checks.excuse_tasks(reason)
         withdrawn.update(excused)
         facts = facts._with_cautions(*excused.values())
     facts = msgspec.structs.replace(

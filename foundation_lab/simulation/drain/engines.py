@@ -157,7 +157,7 @@ class Engine:
         waits = {
             process: lowlevel.awaited_by(process) for process in lowlevel.live_processes(self.sim)
         }
-        if (loop := self.sim.coroutines.loop) is not None:
+        if (loop := self.sim.coroutine_runner.loop) is not None:
             waits |= {task: task._fut_waiter for task in loop.pending_tasks()}
         return waits
 

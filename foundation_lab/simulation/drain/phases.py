@@ -211,7 +211,7 @@ class Phases:
         self._is_idle = passed(self._horizon(), now=self._engine.next_time())
         if self._is_idle:
             return True
-        if self._engine.sim.end_of_run.has_unawaited_tasks:
+        if self._engine.sim.end_of_run_checks.has_unawaited_tasks:
             return False
         if followers := self._observer.open_followers:
             return all(each.is_advancing for each in followers) and self._is_only_queued()

@@ -72,7 +72,7 @@ class Watchdog:
         self.cause = "the model's clock stood still after the end of the run"
         self._engine = engine
         self._thread = this_thread()
-        self._cost_of_run = time.process_time() - engine.sim.end_of_run.cpu_time_at_start
+        self._cost_of_run = time.process_time() - engine.sim.end_of_run_checks.cpu_time_at_start
         self._is_hurried = self._is_armed = False
         self._instant: float | None = None
         self._halting, self._ended = RealLock(), new_lock()

@@ -34,7 +34,7 @@ def terminate(sim: Simulation, owner: object) -> None:
     program that dies reports nothing. In processes only failures of the simulated system are
     ignored; any other exception there is a bug and ends the run.
     """
-    loop = sim.coroutines.loop
+    loop = sim.coroutine_runner.loop
     tasks = [] if loop is None or loop.is_closed() else loop.pending_tasks()
     for task in tasks:
         emitter = getattr(task, "emitter", None)
@@ -47,7 +47,7 @@ def terminate(sim: Simulation, owner: object) -> None:
 
 def close_all(sim: Simulation) -> None:
     """Run the cleanup code of all processes and tasks now, and not in some garbage collection."""
-    loop: Any = sim.coroutines.loop
+    loop: Any = sim.coroutine_runner.loop
     if loop is not None:
         generators = list(loop._asyncgens)  # or the loop would take them over as their tasks end
         for task in loop.pending_tasks():

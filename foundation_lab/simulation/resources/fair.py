@@ -110,7 +110,7 @@ class Fair(Discipline):
         super().attach(slots)
         slots._fair = self
         sim: Any = slots._sim
-        self._use = sim.end_of_run.plausibility.use_of_tenants(slots.description, self._by)
+        self._use = sim.end_of_run_checks.plausibility.use_of_tenants(slots.description, self._by)
         for tenant in self._weights:
             self._use.is_weight_used.setdefault(tenant, False)
 

@@ -362,7 +362,7 @@ def _is_clock_of_tests(env: Any, *, has_end: bool) -> bool:
     """Return whether a run is no model's: it is that of ``--lab-virtual``, or of an idle check."""
     if not isinstance(env, Simulation) or env.components:
         return False
-    if (poller := env.coroutines.poller) is not None and poller.is_of_a_suite:
+    if (poller := env.coroutine_runner.poller) is not None and poller.is_of_a_suite:
         return True
     is_checked = env.telemetry.catch_up is not None
     return is_checked and not has_end and next_instant(env) == math.inf

@@ -113,7 +113,7 @@ class RecordedRun:
             warn_if_warm_up_is_idle(warm_up, self.sim.clock_began_at)
             warm_up = max(warm_up, self.sim.clock_began_at)
         self.sim.warm_up = warm_up
-        self.sim.end_of_run.plausibility.watch(env)
+        self.sim.end_of_run_checks.plausibility.watch(env)
         self.request_numbers = count(1)
         self.sim.facts_of_simpy_model = self._facts
         self.requesters = array("I")
@@ -359,7 +359,7 @@ class RecordedRun:
         if self.sim is self.env or (inner and inner._clock.run_observers.is_running):
             return None
         if self._bus is None:
-            self._bus = self.sim.end_of_run.plausibility.bus = ModelBus(self)
+            self._bus = self.sim.end_of_run_checks.plausibility.bus = ModelBus(self)
             if (call := current_call()) is not None:  # only spans can be followed beyond the run
                 call.last_plain_run = self
         return self._bus
@@ -414,7 +414,7 @@ class RecordedRun:
     def fail(self, error: BaseException) -> None:
         """Mark the recording as partial, because an exception ended the model."""
         if isinstance(error, KeyboardInterrupt):
-            self.sim.stopped = self.sim.end_of_run.is_interrupted = True
+            self.sim.stopped = self.sim.end_of_run_checks.is_interrupted = True
         elif not isinstance(error, SystemExit):
             self.sim.failure = f"{type(error).__name__}: {message_of(error)}"
 

@@ -210,7 +210,7 @@ class Application:
         return families == {"foundation"} and self.is_simulated
 
     def _simulated_now(self) -> Simulated:
-        sim, clock = self._sim, self._sim.coroutines.clock
+        sim, clock = self._sim, self._sim.coroutine_runner.clock
         if sim.components or any(blocker_of(process) is None for process in sim.living()):
             return Simulated.ALL
         if clock is not None and clock.is_in_a_block:
@@ -285,7 +285,7 @@ class Application:
         idle_looks = 0
         may_serve = cache(may_serve_the_test) if self._simulated is Simulated.SOME else None
         is_waited_out = self._is_always_waited_out(within)
-        sleep = cooperative_sleep if self._sim.coroutines.clock is None else real_sleep
+        sleep = cooperative_sleep if self._sim.coroutine_runner.clock is None else real_sleep
         while True:
             workers = self._work.workers(loop, is_for_a_condition=not self.wanted)
             workers = list(filter(may_serve, workers))
@@ -335,7 +335,7 @@ class Application:
     def _is_always_waited_out(self, within: float) -> bool:
         """Return whether a timeout is real time, whether or not any worker is visible."""
         is_short = within is not DEFAULT_WITHIN and within <= min(SHORT, current().real_wait)
-        is_virtual = self._sim.coroutines.clock is not None or self._block_has_simulated
+        is_virtual = self._sim.coroutine_runner.clock is not None or self._block_has_simulated
         # A test that takes `sim` and runs with many seeds is about a model, built or not.
         is_for_a_model = self._real_time.is_repeated and self._real_time.may_get_a_model
         return is_short and not (is_virtual or is_for_a_model)
@@ -367,7 +367,7 @@ class Application:
     @property
     def _may_be_all_real(self) -> bool:
         """Whether the test was written for real time, runs once, and has no virtual loop."""
-        is_real = self._sim.coroutines.clock is None
+        is_real = self._sim.coroutine_runner.clock is None
         is_unchanged = is_of_a_suite(self._sim) and running_loop() is None
         return (is_real or is_unchanged) and not self._real_time.is_repeated
 
@@ -401,7 +401,7 @@ class Application:
         if not workers:
             return
         remedy = "Run the test in virtual time, with the 'virtual_time' fixture or --lab-virtual"
-        if self._sim.coroutines.clock is not None:
+        if self._sim.coroutine_runner.clock is not None:
             remedy = "Start the application's threads in virtual time"
         words = (
             f"{_still_run(workers)} after {seconds(waited)} s of real time, the limit of "
@@ -411,7 +411,7 @@ class Application:
 
     def _doubt_after_waiting(self, workers: list[Worker]) -> Doubt:
         is_own = workers[0].origin is not Starter.ELSEWHERE
-        if self._sim.coroutines.clock is not None:
+        if self._sim.coroutine_runner.clock is not None:
             remedy = "Start the application's threads in virtual time"
         else:
             longest = min(current().real_wait, math.inf if is_own else SHORT)
@@ -435,7 +435,7 @@ class Application:
         if self.is_simulated:  # a model needs none of the older ones
             are_stalled = bool(greenlets() - self._older_greenlets)
         else:
-            are_stalled = self._sim.coroutines.clock is not None and bool(greenlets())
+            are_stalled = self._sim.coroutine_runner.clock is not None and bool(greenlets())
         if not are_stalled:
             return None
         return (

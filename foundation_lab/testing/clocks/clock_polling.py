@@ -62,7 +62,7 @@ class ClockPolling:
 
     def ask(self) -> Any:
         """Return the value of the predicate, for which `time` shows the simulation's clock."""
-        sim, clock = self._sim, self._sim.coroutines.clock
+        sim, clock = self._sim, self._sim.coroutine_runner.clock
         sequence = sim.telemetry.sequence
         with nullcontext() if clock is None else clock.shown():
             reads = 0 if clock is None else clock.all_reads

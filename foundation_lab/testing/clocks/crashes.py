@@ -109,7 +109,9 @@ class Unretrieved:
     def __init__(self, sim: Simulation) -> None:
         self._sim = sim
         self._collected = _COLLECTED[-1] if _COLLECTED else _Crashes()
-        self._has_failed_jobs = bool(self._collected.raisers) or sim.coroutines.has_failed_jobs
+        self._has_failed_jobs = (
+            bool(self._collected.raisers) or sim.coroutine_runner.has_failed_jobs
+        )
         self._errors = set(self._collected.unretrieved())
         self._tasks = _failed_futures(sim, self._likely_futures)
 
@@ -211,7 +213,7 @@ def _all_tasks(sim: Simulation) -> Iterable[Any]:
         if real_threads(sim) or not (running is None or hasattr(running, "sim")):
             return gc.get_objects()
         virtual = sys.modules.get("foundation_lab.virtual_runtime.threads.event_loops")
-        loops = [sim.coroutines.loop, *(virtual.loops_of(sim) if virtual else ())]
+        loops = [sim.coroutine_runner.loop, *(virtual.loops_of(sim) if virtual else ())]
         return [task for loop in filter(None, loops) for task in loop.known_tasks()]
     name = "_scheduled_tasks" if sys.version_info >= (3, 12) else "_all_tasks"
     references = getattr(sys.modules["asyncio.tasks"], name).data.copy()  # other threads add some
@@ -224,7 +226,7 @@ def _failed_futures(sim: Simulation, candidates: Callable[[], Iterable[object]])
     if asyncio is None:
         return []
     has_real_loops = asyncio._get_running_loop() is not None or threading.active_count() > 1
-    if sim.coroutines.clock is None and not has_real_loops:
+    if sim.coroutine_runner.clock is None and not has_real_loops:
         return []
     futures: Iterable[Any] = filter(_is_a_future, candidates())
     failed = [future for future in futures if getattr(future, "_log_traceback", False)]
@@ -238,7 +240,9 @@ def _is_a_future(thing: object) -> bool:
 def _is_in_use(loop: Any, sim: Simulation) -> bool:
     """Return whether a loop can belong to the running test, and not only to an earlier one."""
     owner = getattr(loop, "sim", None)
-    if owner is sim and not (sim.coroutines.poller and sim.coroutines.poller.is_of_a_suite):
+    if owner is sim and not (
+        sim.coroutine_runner.poller and sim.coroutine_runner.poller.is_of_a_suite
+    ):
         return True
     return bool(loop.is_running() or (owner is sim and not loop.is_closed()))
 

@@ -45,7 +45,7 @@ class WindowEnd(InstantEndHook):
 
     def _run(self, before: float) -> None:
         self.over = "deadline"
-        if nothing_left(self._sim) and not self._sim.coroutines.loops_are_blocked:
+        if nothing_left(self._sim) and not self._sim.coroutine_runner.loops_are_blocked:
             self.over = "quiet"
             lowlevel.set_clock(self._sim, before)
         if self._on_end is None:

@@ -94,7 +94,7 @@ class RealTime:
     def is_in_charge(self) -> bool:
         """Whether the simulation has no model and no virtual time."""
         sim = self._sim
-        if sim.components or lowlevel.live_processes(sim) or sim.coroutines.clock is not None:
+        if sim.components or lowlevel.live_processes(sim) or sim.coroutine_runner.clock is not None:
             return False
         with EMITTING:
             return sim.now == self._now and nothing_left(sim)

@@ -95,7 +95,9 @@ class RealWork:
         if loop is not None:
             found += self._of_loop(loop)
         children = child_processes()
-        is_in_real_time = self._sim.coroutines.clock is None  # virtual time waits for children
+        is_in_real_time = (
+            self._sim.coroutine_runner.clock is None
+        )  # virtual time waits for children
         if children - self._older - {None} and (is_in_real_time or is_for_a_condition):
             found.append(Worker("a child process", Starter.TEST, is_new=True, is_a_process=True))
         elif is_for_a_condition and children:
@@ -152,7 +154,7 @@ def is_of_a_pool(thread: threading.Thread) -> bool:
 
 def follows(thread: threading.Thread, sim: Simulation | None) -> bool:
     """Return whether a real thread is on a simulation's clock, because a coroutine started it."""
-    clock = None if sim is None else sim.coroutines.clock
+    clock = None if sim is None else sim.coroutine_runner.clock
     return clock is not None and thread in clock.threads
 
 

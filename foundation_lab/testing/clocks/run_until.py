@@ -225,7 +225,7 @@ def is_on_the_clock(loop: Any, sim: Simulation) -> bool:
 
 def is_of_a_suite(sim: Simulation) -> bool:
     """Return whether a simulation runs tests that were written for real time."""
-    poller = sim.coroutines.poller
+    poller = sim.coroutine_runner.poller
     return poller is not None and poller.is_of_a_suite
 
 

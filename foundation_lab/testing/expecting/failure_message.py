@@ -80,8 +80,8 @@ def describe_ending(sim: Simulation, ending: Ending) -> list[str]:
         "wall": f"the wall-clock limit was reached at t={now}, before the virtual timeout",
     }
     lines = [words[ending.kind], *ending.details]
-    if ending.kind == "quiet" and sim.coroutines.ended_tasks:
-        names = ", ".join(sim.coroutines.ended_tasks[:5])
+    if ending.kind == "quiet" and sim.coroutine_runner.ended_tasks:
+        names = ", ".join(sim.coroutine_runner.ended_tasks[:5])
         lines.append(
             f"sim.run_async() cancelled these tasks when it returned: {names}. To keep a task "
             "running, start it with sim.task(...)."

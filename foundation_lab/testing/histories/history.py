@@ -119,7 +119,7 @@ class History:
         self._emit_invoked = sim.telemetry.emitting(Invoked)
         self._emit_returned = sim.telemetry.emitting(Returned)
         keep(sim, self)
-        sim.end_of_run.monitors.append(self)
+        sim.end_of_run_checks.monitors.append(self)
 
     def op(
         self, key: Hashable, operation: str, argument: Any = None, *, client: str | None = None
@@ -196,7 +196,7 @@ class History:
     def end_run(self, *, warns: bool) -> list[Breach]:
         """Return the finding for the `Ending`, unless the program has seen it."""
         sim, finding = self._sim, self._finding()
-        sim.end_of_run.note_rule(self.name, self._completed)
+        sim.end_of_run_checks.note_rule(self.name, self._completed)
         if finding is None and warns and not (sim.stopped or sim.failure or is_kept(sim)):
             self._warn_if_vacuous()
         if finding is None or finding is self._reported:
@@ -224,7 +224,9 @@ class History:
     def _judge(self, op: Op, outcome: str) -> None:
         """Pass the end of an operation to the checker of its key."""
         checker, operation = op._key.checker, op._operation
-        if self._sim.end_of_run.is_drained:  # the run has ended, and only its open work is followed
+        if (
+            self._sim.end_of_run_checks.is_drained
+        ):  # the run has ended, and only its open work is followed
             return
         self._completed += outcome == "ok"
         if self._violation or self._broken or checker.verdict != "linearizable":

@@ -177,7 +177,7 @@ class Monitor:
         names = [wanted.spelt for one in self._properties for wanted in one.wanted]
         telemetry.attach_many(self._id, names, self._handle)
         keep(self._sim, self)
-        self._sim.end_of_run.monitors.append(self)
+        self._sim.end_of_run_checks.monitors.append(self)
         return self
 
     def detach(self) -> None:
@@ -190,8 +190,8 @@ class Monitor:
             unread = _unread(verdicts, self._read)
             self._gathered = gather(one for one in verdicts if one.holds or one in unread)
             self._sim.telemetry.detach(self._id)
-            if self in self._sim.end_of_run.monitors and all(one.holds for one in unread):
-                self._sim.end_of_run.monitors.remove(self)
+            if self in self._sim.end_of_run_checks.monitors and all(one.holds for one in unread):
+                self._sim.end_of_run_checks.monitors.remove(self)
             was_cut_short = sys.exception() is not None or self._broken is not None
             if self._period is not None and self._last is not None and not was_cut_short:
                 self._guard(self._period.why_idle())
@@ -351,7 +351,7 @@ class Monitor:
     def _note_rules(self, verdicts: list[Verdict]) -> None:
         for machine, verdict in zip(self._machines, verdicts, strict=True):
             hits = None if isinstance(machine, Never) else verdict.hits
-            self._sim.end_of_run.note_rule(verdict.name, hits)
+            self._sim.end_of_run_checks.note_rule(verdict.name, hits)
 
     def _guard(self, idle: str | None) -> None:
         """Warn at the end of the properties that hold, but could not have been violated."""

@@ -76,9 +76,9 @@ def _own_simulation(request: pytest.FixtureRequest, bench: Bench) -> Iterator[Si
     simulation = bench.trial.simulation(order=order, name=name, failures=failures, start=start)
     bench.use(simulation)
     simulation.remembers = True
-    simulation.end_of_run.purpose = "experiment" if bench.is_a_round else "run"
+    simulation.end_of_run_checks.purpose = "experiment" if bench.is_a_round else "run"
     if bench.run is None:
-        simulation.end_of_run.watch_calls()
+        simulation.end_of_run_checks.watch_calls()
     real_time = real_time_of(simulation)
     real_time.may_get_a_model = not is_needed_only_by(request.node, "sim", (*BOUND, "events"))
     real_time.is_repeated = bench.is_a_round
@@ -126,7 +126,7 @@ def _watching_calls(simulation: Simulation, item: Any) -> Iterator[None]:
 
     def add_the_first(component: Component) -> None:
         type(simulation).add(simulation, component)
-        calls = simulation.end_of_run._calls
+        calls = simulation.end_of_run_checks._calls
         if calls is None or simulation.running:  # a run has its own watch, which ends with it
             return
         from foundation_lab.services.catalogue import built_in_services  # noqa: PLC0415  (heavy)
@@ -148,7 +148,7 @@ def _warn_of_defects(simulation: Simulation, item: Any) -> None:
     from foundation_lab.simulation.checks.end_of_run import warn_of_defects  # noqa: PLC0415  (heavy)
     from foundation_lab.testing.vacuity.vacuous import UnstartedCall  # noqa: PLC0415  (as the others)
 
-    defects = simulation.end_of_run.conclude()
+    defects = simulation.end_of_run_checks.conclude()
     unstarted = [defect.text for defect in defects if defect.kind == "unstarted"]
     idle = None
     if not simulation.times_advanced and (

@@ -218,7 +218,7 @@ class Exploration(Simulation):
     def _wake_ups(self) -> list[tuple[int, Any]]:
         """Return the processes and tasks that may resume next, with their indexes in the queue."""
         found = wake_ups(self._ready)
-        if self.coroutines.loops_are_blocked:  # no process may overtake their callbacks
+        if self.coroutine_runner.loops_are_blocked:  # no process may overtake their callbacks
             found = takewhile(lambda one: not is_of_a_loop(self._ready[one[0]]), found)
         return list(found)
 

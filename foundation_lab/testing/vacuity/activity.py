@@ -102,7 +102,7 @@ class ListeningTime:
         sim = self._sim
         if sim.now != self._began[1] or sim.peek() == math.inf:
             return None
-        loop = sim.coroutines.loop
+        loop = sim.coroutine_runner.loop
         has_new_work = any(
             not each.daemon and id(each) not in self._under_way for each in sim.living()
         )
@@ -173,7 +173,7 @@ def why_too_early(recording: Recording) -> str | None:
 
 def unstarted_calls(sim: Simulation) -> list[str]:
     """Return a sentence on each line whose calls never started, as the end of a run would."""
-    calls = sim.end_of_run._calls
+    calls = sim.end_of_run_checks._calls
     return [] if calls is None else calls.unstarted()
 
 
@@ -183,8 +183,8 @@ def doubt_about_result(sim: Simulation, result: object) -> Doubt | None:
     calls = [each for each in _items_in(result) if is_unstarted(each) and each not in handed_over]
     if not calls:
         return None
-    if sim.end_of_run._calls is not None:
-        sim.end_of_run._calls.forget(set(calls))
+    if sim.end_of_run_checks._calls is not None:
+        sim.end_of_run_checks._calls.forget(set(calls))
     frame = getattr(calls[0], "gi_frame", None)  # a generator of the user's may be data
     is_a_call = frame is None or frame.f_globals["__name__"].startswith("foundation_lab.")
     name = calls[0].__qualname__.rpartition("<locals>.")[2].partition("._")[0]
@@ -231,7 +231,7 @@ def unstarted(sim: Simulation) -> list[Any]:
         each.generator for each in sim.living() if lowlevel.awaited_by(each) is STARTING
     ]
     found = [each for each in found if is_unstarted(each)]
-    loop = sim.coroutines.loop
+    loop = sim.coroutine_runner.loop
     coroutines = [task.get_coro() for task in loop.pending_tasks()] if loop is not None else []
     return found + [each for each in coroutines if is_unstarted(each)]
 

@@ -221,7 +221,7 @@ class VirtualLoop(_Loop):
         outer = suspend_running_loop()
         before, self._thread_id = self._thread_id, threading.get_ident()
         was_here, self._here = self._here, here
-        coroutines = self.sim.coroutines
+        coroutines = self.sim.coroutine_runner
         beside, coroutines.loop = coroutines.loop, self
         sys.set_asyncgen_hooks(
             firstiter=self._asyncgen_firstiter_hook,  # type: ignore[attr-defined]
@@ -670,7 +670,7 @@ class VirtualLoop(_Loop):
         self._check_closed()
         if executor is None:
             executor = self._default_executor  # type: ignore[attr-defined]
-        of_the_block = self.sim.coroutines.executor if self._has_default_executor else None
+        of_the_block = self.sim.coroutine_runner.executor if self._has_default_executor else None
         return (of_the_block or self.executor).run(self, executor, func, args)
 
     async def shutdown_default_executor(

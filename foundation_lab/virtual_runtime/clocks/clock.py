@@ -72,7 +72,7 @@ _TICK: Final = SECOND // 512
 
 def clock_of(sim: Simulation) -> VirtualClock:
     """Return the clock of a simulation."""
-    coroutines = sim.coroutines
+    coroutines = sim.coroutine_runner
     if coroutines.clock is None:
         coroutines.clock = VirtualClock(sim)
     return coroutines.clock
@@ -252,7 +252,7 @@ class VirtualClock(Lateness):
         """Show this clock in a ``with`` statement; during a run, keep it until the run ends."""
         if self.is_shown or self.is_in_a_block:
             return nullcontext()
-        rest_of_run = self._sim.coroutines.rest_of_run
+        rest_of_run = self._sim.coroutine_runner.rest_of_run
         if rest_of_run is None:
             return self._dispatched()
         rest_of_run.enter_context(self._dispatched())
@@ -314,7 +314,7 @@ class VirtualClock(Lateness):
 
     @property
     def _is_of_a_suite(self) -> bool:
-        poller = self._sim.coroutines.poller
+        poller = self._sim.coroutine_runner.poller
         return poller is not None and poller.is_of_a_suite
 
     @property
@@ -382,7 +382,7 @@ class VirtualClock(Lateness):
 
     def _watch_for_real_times(self, *, is_first: bool) -> None:
         """Warn if the run is handed a time from a clock that is behind its own."""
-        start, loop = self._times(), self._sim.coroutines.loop
+        start, loop = self._times(), self._sim.coroutine_runner.loop
         if self._start is not None or dispatch.is_date_set():
             start.wall = 0
         # Tasks that are under way have virtual times in places where they were not collected.

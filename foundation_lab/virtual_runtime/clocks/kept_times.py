@@ -142,7 +142,7 @@ class KeptTimes:
         for frame, _ in walk_stack(inspect.currentframe()) if codes else ():
             if frame.f_code in codes:
                 self.collect(readers.variables_of(frame).values())
-        if sim is not None and (loop := sim.coroutines.loop) is not None:
+        if sim is not None and (loop := sim.coroutine_runner.loop) is not None:
             # The method `result` would raise a task's exception, and mark it as retrieved.
             self.collect([[getattr(task, "_result", None) for task in loop.known_tasks()]])
         for reader in self._readers:

@@ -54,7 +54,7 @@ _monotonic, _sleep = partial(time.monotonic), partial(time.sleep)  # noqa: TID25
 
 def poller_of(sim: Simulation) -> Poller:
     """Return the poller of a simulation."""
-    coroutines = sim.coroutines
+    coroutines = sim.coroutine_runner
     if coroutines.poller is None:
         coroutines.poller = Poller(sim)
     return coroutines.poller

@@ -243,7 +243,7 @@ class RealThreads(Grace):
         with self.clock.shown():
             self._set_timer(inf)
             self._give_turns()
-            loop = self.sim.coroutines.loop
+            loop = self.sim.coroutine_runner.loop
             has_events = self.sim.peek() < inf
             has_more_work = has_events or (loop is not None and bool(loop.pending_tasks()))
             self._set_timer(self._next_deadline(include_daemons=has_more_work))

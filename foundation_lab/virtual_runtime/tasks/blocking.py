@@ -46,7 +46,7 @@ def block_the_loop(sim: Simulation, event: Any) -> Any:
         BaseException: The exception of a failed event.
     """
     active, late, ending = sim.active_process, [], None
-    coroutines = sim.coroutines
+    coroutines = sim.coroutine_runner
     before, coroutines.loops_are_blocked = coroutines.loops_are_blocked, True
     try:
         while not lowlevel.is_done(event):

@@ -204,7 +204,7 @@ class VirtualExecutor:
 
         def settled(value: Any, error: BaseException | None) -> None:
             self._running -= 1
-            loop.sim.coroutines.has_failed_jobs |= error is not None
+            loop.sim.coroutine_runner.has_failed_jobs |= error is not None
             if not future.done():
                 settle(future, value, error)
             if not self._running and self._all_ended is not None and not self._all_ended.done():

@@ -300,7 +300,7 @@ def _fresh_state(scheduler: ThreadScheduler) -> list[Patch]:
     """Return the patches that each block needs anew."""
     return [
         (VirtualLock, "scheduler", scheduler),
-        (scheduler.sim.coroutines, "executor", VirtualExecutor()),
+        (scheduler.sim.coroutine_runner, "executor", VirtualExecutor()),
         (threading, "_counter", count(1).__next__),  # thread names start from 1 in each block
         (pools.ThreadPoolExecutor, "_counter", count().__next__),
         (pools, "_global_shutdown_lock", VirtualLock()),

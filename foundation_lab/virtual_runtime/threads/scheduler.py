@@ -239,7 +239,12 @@ class ThreadScheduler:
         elif body.program is not None and self.sim.disturber is not None:
             body.program.offer_crash_before_wait(target)
         body.loop = asyncio._get_running_loop()
-        body.before_wait = self.sim, body.process, self.sim.active_process, self.sim.coroutines.loop
+        body.before_wait = (
+            self.sim,
+            body.process,
+            self.sim.active_process,
+            self.sim.coroutine_runner.loop,
+        )
         running = suspend_running_loop()
         try:
             value = body.suspend(target)
@@ -250,7 +255,7 @@ class ThreadScheduler:
             resume_running_loop(running)
             sim, own, process, loop = body.before_wait
             if own.is_alive:  # else it was parked
-                sim._active_proc, sim.coroutines.loop = process, loop
+                sim._active_proc, sim.coroutine_runner.loop = process, loop
             body.scheduler.report_running(body)
 
     def _refuse_to_wait(self) -> Any:

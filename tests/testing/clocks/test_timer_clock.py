@@ -10,4 +10,4 @@ def test_timer_does_not_read_the_virtual_clock():
         timer = TimerThread(lambda: 60)
         timer.start(60)
         timer.stop()
-        assert sim.coroutines.clock.all_reads == 0
+        assert sim.coroutine_runner.clock.all_reads == 0

@@ -217,7 +217,7 @@ def test_failure_names_the_call_that_never_started(sim, assert_event) -> None:
     with pytest.raises(AssertionError) as failure, assert_event("circuit_breaker.call_success"):
         breaker.call(int)
     assert str(failure.value).splitlines()[1].startswith("The call breaker.call() in test_failure")
-    sim.end_of_run._calls = None  # or the fixture would warn of it, too
+    sim.end_of_run_checks._calls = None  # or the fixture would warn of it, too
 
 
 CONTAINERS = {

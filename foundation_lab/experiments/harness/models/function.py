@@ -315,7 +315,7 @@ class FunctionSource:
                 "without running it."
             )
         source._require_seed(sim)
-        sim.end_of_run.is_silent = True
+        sim.end_of_run_checks.is_silent = True
         return sim
 
     def warn_if_redefined(self) -> None:
@@ -791,7 +791,7 @@ class FunctionModel:
         with source._calling("repeat") as call:
             result, _ = source._run(prepare, source.until if until is None else until)
             result, sim = _concluded(result, call), cast("Simulation", call.last_run)
-            if sim.end_of_run.has_unawaited_tasks:
+            if sim.end_of_run_checks.has_unawaited_tasks:
                 return None
             return result if isinstance(result, Recording | Aggregates) else _kept_by(sim)
 
@@ -799,7 +799,7 @@ class FunctionModel:
 def _conclude_once(sim: Simulation) -> None:
     """Give a simulation its ending if the function has run it itself."""
     if not sim.telemetry.sealed:
-        sim.end_of_run.conclude()
+        sim.end_of_run_checks.conclude()
 
 
 def _concluded(result: Any, call: ModelCall) -> Any:
@@ -808,7 +808,7 @@ def _concluded(result: Any, call: ModelCall) -> Any:
     if sim is not None:
         _conclude_once(sim)
     found = [*call.defects, *as_defects("unstarted", call.calls.unstarted())]
-    rules = {} if sim is None else dict(sim.end_of_run.rules)
+    rules = {} if sim is None else dict(sim.end_of_run_checks.rules)
     if not isinstance(result, Recording | Aggregates):
         findings = tuple(dict.fromkeys(found)), call.cautions, rules
         return WithDefects(result, *findings) if any(findings) else result
@@ -827,11 +827,11 @@ def _drained(result: Any, sim: Simulation, permit: Permit) -> Any:
     """Return a result with what becomes of the suspect work and tasks of its simulation."""
     if isinstance(result, Recording | Aggregates):
         return drained(sim, result, permit)
-    if not (isinstance(result, WithDefects) and sim.end_of_run.has_unawaited_tasks):
+    if not (isinstance(result, WithDefects) and sim.end_of_run_checks.has_unawaited_tasks):
         return result
-    known = set(sim.end_of_run.defects)
+    known = set(sim.end_of_run_checks.defects)
     facts = drained(sim, _kept_by(sim), permit).facts
-    withdrawn = known - set(sim.end_of_run.defects)
+    withdrawn = known - set(sim.end_of_run_checks.defects)
     defects = tuple(defect for defect in result.defects if defect not in withdrawn)
     cautions = tuple(dict.fromkeys([*result.cautions, *facts.cautions]))
     has_findings = defects or cautions or result.rules
