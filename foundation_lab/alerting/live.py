@@ -57,7 +57,7 @@ class Watchable(Protocol):
     """The part of a simulation that `watch` needs."""
 
     sent: tuple[SentNotification, ...]
-    end_of_run: Any
+    end_of_run_checks: Any
 
     @property
     def telemetry(self) -> Telemetry:

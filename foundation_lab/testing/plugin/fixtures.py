@@ -96,7 +96,7 @@ def _own_simulation(request: pytest.FixtureRequest, bench: Bench) -> Iterator[Si
         if bench.passed:
             _conclude(monitors, request, bench)
             simulation.check_invariants()
-            poller = simulation.coroutines.poller
+            poller = simulation.coroutine_runner.poller
             if poller is not None and poller.network is not None:
                 poller.network.fault_check.raise_unapplied()
             if bench.plan.leaks != "allow":
@@ -152,7 +152,7 @@ def _warn_of_defects(simulation: Simulation, item: Any) -> None:
     unstarted = [defect.text for defect in defects if defect.kind == "unstarted"]
     idle = None
     if not simulation.times_advanced and (
-        simulation.living() or simulation.coroutines.loop is not None
+        simulation.living() or simulation.coroutine_runner.loop is not None
     ):
         from foundation_lab.testing.vacuity.activity import why_nothing_ran  # noqa: PLC0415  (heavy)
 
