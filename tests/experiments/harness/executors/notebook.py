@@ -118,7 +118,8 @@ def examples():
     for text in [*texts, FURTHER, DISCIPLINE, PROTOCOL]:
         statements = ast.parse(dedent(text)).body
         classes = [each.name for each in statements if isinstance(each, ast.ClassDef)]
-        if classes and ("Simulation" in text or classes[-1] in RUNS):
+        is_component = classes and "ServiceSummary" not in text  # that is named after its service
+        if is_component and ("Simulation" in text or classes[-1] in RUNS):
             yield classes, statements
 
 
