@@ -112,7 +112,7 @@ QUESTIONS = {
     "what broke?": "incidents/",
     "did the deployment make an endpoint slower?": "incidents/",
     "how many nurses does my clinic need?": "guide/simpy/",
-    "would this rule have paged?": "alerting/",
+    "would this rule have paged?": "guide/alerts/",
     "what is a closed-loop workload?": "workload/",
     "what does half_open_rule do?": "circuit_breaker/",
     "how many replicas do we need for the peak?": "forecasts/",
