@@ -36,6 +36,7 @@ DISTRIBUTIONS = {
     "opentelemetry": "opentelemetry-proto",
     "pydantic_core": "pydantic",
     "python_calamine": "python-calamine",
+    "re2": "google-re2",
     "ruamel": "ruamel.yaml",
 }
 """Distributions by imported name, where the names differ."""

@@ -210,5 +210,7 @@ def test_replicas_of_an_entry_take_turns_in_the_recorded_requests_and_are_slowed
         assert first["duration"].to_list() == pytest.approx((recorded * factor).to_list())
         assert set(first["service_id"]) == {"api-1", "api-2"}
     scaler = "services.scaler={kind: autoscaler, replicas: api, target: 0.5, maximum: 4}"
-    with pytest.raises(InvalidFile, match="use 'node:"):
-        model.scenario(variant="slow_api", overrides=[scaler, "services.api.backend.workers=2"])
+    scaled = model.scenario(
+        variant="slow_api", overrides=[scaler, "services.api.backend.workers=2"]
+    )
+    assert [fault.service for fault in scaled.faults] == ["api"]

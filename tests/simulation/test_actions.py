@@ -1,6 +1,5 @@
 """A timer with a label records an action, and changes nothing else."""
 
-# lab: allow-sleep-in-file every sleep is on the virtual clock
 from functools import partial
 
 import pytest

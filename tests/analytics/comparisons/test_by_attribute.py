@@ -1,7 +1,5 @@
 """A comparison finds the tenant that suffers behind a queue."""
 
-# lab: allow-sleep-in-file every sleep is on the virtual clock
-
 import pytest
 
 from foundation_lab import (

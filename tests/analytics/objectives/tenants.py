@@ -1,7 +1,5 @@
 """A queue that several tenants share."""
 
-# lab: allow-sleep-in-file every sleep is on the virtual clock
-
 from foundation_lab import Consumer, Queue, ServiceError, Simulation, Workload, poisson
 
 

@@ -1,7 +1,5 @@
 """Objectives and limits that select by attribute, or apply to each of its values."""
 
-# lab: allow-sleep-in-file every sleep is on the virtual clock
-
 import polars as pl
 import pytest
 

@@ -1,6 +1,5 @@
 """A timed event reports only the entities that left, so limits must see those still in a store."""
 
-# lab: allow-sleep-in-file every sleep is on the virtual clock
 import math
 import random
 from functools import partial

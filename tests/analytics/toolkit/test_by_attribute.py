@@ -1,7 +1,5 @@
 """A request's attributes follow its work, and split every stream without changing its figures."""
 
-# lab: allow-sleep-in-file every sleep is on the virtual clock
-
 from collections import Counter, defaultdict
 
 import numpy as np

@@ -1,7 +1,5 @@
 """A request that waits at a plain SimPy store or container leaves the bottleneck unknown."""
 
-# lab: allow-sleep-in-file every sleep is on the virtual clock
-
 import pytest
 import simpy
 

@@ -1,6 +1,5 @@
 """Work that hangs in the last moments of a run, while it is no older than work that ended."""
 
-# lab: allow-sleep-in-file every sleep is on the virtual clock
 import asyncio
 import random
 
