@@ -11,7 +11,6 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from foundation_lab.errors import DoubtfulRuntimeWarning, warn
-from foundation_lab.testing.objectives import warn_of_objectives
 from foundation_lab.testing.pytest_runs.internals import why_no_fixtures
 from foundation_lab.testing.pytest_runs.name_conflicts import is_needed_only_by, uses_our_fixture
 from foundation_lab.testing.pytest_runs.plan import BOUND, runs_unchanged, start_of
@@ -107,6 +106,8 @@ def _own_simulation(request: pytest.FixtureRequest, bench: Bench) -> Iterator[Si
             if bench.run is None:  # a search judges dead tasks itself
                 _warn_of_defects(simulation, request.node)
                 if simulation.declared_objectives:
+                    from foundation_lab.testing.objectives import warn_of_objectives  # noqa: PLC0415
+
                     warn_of_objectives(simulation)
     finally:
         simulation.telemetry.seal()

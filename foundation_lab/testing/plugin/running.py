@@ -34,7 +34,6 @@ from foundation_lab.testing.pytest_runs.plan import (
     uses_simulation,
 )
 from foundation_lab.testing.pytest_runs.repetitions import BENCH, bench_of
-from foundation_lab.testing.races.summary import summary_lines
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator, Iterator
@@ -195,9 +194,13 @@ def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
     """Print the results of ``--lab-search`` and ``--lab-flaky``."""
     config = terminalreporter.config
     reports = list(chain.from_iterable(terminalreporter.stats.values()))
-    has_budget = bool(budget_of(config, config.option))
-    names_all = config.get_verbosity() > 0
-    lines = list(summary_lines(reports, names_all=names_all, has_budget=has_budget))
+    lines: list[str] = []
+    if any(getattr(report, "user_properties", ()) for report in reports):  # a search leaves some
+        from foundation_lab.testing.races.summary import summary_lines  # noqa: PLC0415
+
+        has_budget = bool(budget_of(config, config.option))
+        names_all = config.get_verbosity() > 0
+        lines += summary_lines(reports, names_all=names_all, has_budget=has_budget)
     if lines:
         terminalreporter.section("search for races")
     for line in lines:

@@ -4,6 +4,6 @@ Start with `plan`, which reads the markers and options, and `repetitions`.
 
 - `sweeps`, `determinism`: repeat a test with other seeds, or with the same one.
 - `real_time_limit`, `hangs`: end a test that hangs, and say where it waited.
-- `code_under_test`: tells the user's code from that of tools.
+- `tested_code`: tells the user's code from that of tools.
 - `internals`, `name_conflicts`: pytest's private names, and a project's names that equal ours.
 """

@@ -14,7 +14,7 @@ from weakref import WeakSet
 from foundation_lab._user_code.tracebacks import chain_of
 from foundation_lab.errors import DeadlockError, LivelockError
 from foundation_lab.simulation.kernel import lowlevel
-from foundation_lab.testing.pytest_runs.code_under_test import is_under_test
+from foundation_lab.testing.pytest_runs.tested_code import is_under_test
 from foundation_lab.virtual_runtime.tasks.handles import TimerHandle
 from foundation_lab.virtual_runtime.tasks.locations import (
     INNERMOST,

@@ -7,8 +7,8 @@ from traceback import walk_tb
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from foundation_lab.errors import DeadlockError, LivelockError
-from foundation_lab.testing.pytest_runs.code_under_test import is_under_test
 from foundation_lab.testing.pytest_runs.hangs import has_timed_out
+from foundation_lab.testing.pytest_runs.tested_code import is_under_test
 from foundation_lab.virtual_runtime.tasks.locations import file_name
 
 if TYPE_CHECKING:

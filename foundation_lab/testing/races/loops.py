@@ -15,8 +15,8 @@ from typing import TYPE_CHECKING, Any, Final
 
 from foundation_lab.simulation.kernel import lowlevel
 from foundation_lab.simulation.kernel.frames import frames_awaiting
-from foundation_lab.testing.pytest_runs.code_under_test import is_under_test
 from foundation_lab.testing.pytest_runs.hangs import WaitSite, is_limit
+from foundation_lab.testing.pytest_runs.tested_code import is_under_test
 from foundation_lab.testing.trials.points import SKIP
 from foundation_lab.units.instants import passed
 from foundation_lab.virtual_runtime.asyncio_loop.loop import VirtualLoop

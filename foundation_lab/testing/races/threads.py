@@ -14,8 +14,8 @@ from typing import TYPE_CHECKING, Any, Final
 from foundation_lab.simulation.disturbances import TURN
 from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.simulation.kernel.waiting import trigger
-from foundation_lab.testing.pytest_runs.code_under_test import is_under_test
 from foundation_lab.testing.pytest_runs.hangs import source_of
+from foundation_lab.testing.pytest_runs.tested_code import is_under_test
 from foundation_lab.testing.races.accesses import Traits, access_of, contested_lines, size_of
 from foundation_lab.testing.races.failure_trace import ThreadLine
 from foundation_lab.testing.races.tracing import is_importing, outside_tracing

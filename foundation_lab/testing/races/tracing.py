@@ -14,7 +14,7 @@ from traceback import walk_stack
 from types import CodeType, FrameType
 from typing import Any, Final, Protocol
 
-from foundation_lab.testing.pytest_runs.code_under_test import is_under_test
+from foundation_lab.testing.pytest_runs.tested_code import is_under_test
 
 _NOT_TRACED: Final = frozenset({"<module>", "__del__"})
 """A thread that imports holds a real lock, and finalizers run inside of other code."""

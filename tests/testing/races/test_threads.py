@@ -6,7 +6,7 @@ import sys
 
 import pytest
 
-from foundation_lab.testing.pytest_runs.code_under_test import is_under_test
+from foundation_lab.testing.pytest_runs.tested_code import is_under_test
 from tests.platforms import not_on_windows
 from tests.testing.races.programs import RUN_STOCK, STOCK, place_of, replay_of, run, story_of
 
